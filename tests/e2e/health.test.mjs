@@ -135,7 +135,7 @@ test('a short pause of the fallback is waited out while the first target is ejec
   await pause('4');
   assert.deepEqual([(await ask(n1)).from, a.seen], ['b', ejected]);
   await pause('50');
-  assert.equal((await ask(n1)).status, 500);
+  assert.equal((await ask(n1)).status, 429); // The fallback's retry time says more than the 500.
   assert.ok(a.seen > ejected);
 });
 

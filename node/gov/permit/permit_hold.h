@@ -123,6 +123,7 @@ bool permit_hold_is_guaranteed(const struct permit_hold *h);
 bool permit_hold_renew(struct permit_hold *h, struct permit_refusal *why);
 /* The request leaves now; also when it leaves once more. */
 void permit_hold_sent(struct permit_hold *h);
+bool permit_is_callers_slot(const struct permit *p);
 /* Gives back the concurrency slots of the caller's own limits. */
 void permit_hold_free_slots(struct permit_hold *h);
 bool permit_hold_has_slots(const struct permit_hold *h);

@@ -675,7 +675,7 @@ static size_t hold_n_taken(const struct permit_hold *h)
     return h->step == HOLD_TAKEN || h->step == HOLD_SENT ? h->path.n : 0;
 }
 
-static bool hold_is_callers_slot(const struct permit *p)
+bool permit_is_callers_slot(const struct permit *p)
 {
     struct slice name;
 
@@ -685,7 +685,7 @@ static bool hold_is_callers_slot(const struct permit *p)
 bool permit_hold_has_slots(const struct permit_hold *h)
 {
     for (size_t i = 0; i < hold_n_taken(h); i++) {
-        if (hold_is_callers_slot(h->path.permits[i])) {
+        if (permit_is_callers_slot(h->path.permits[i])) {
             return true;
         }
     }
@@ -700,7 +700,7 @@ void permit_hold_free_slots(struct permit_hold *h)
     h->path.n -= n;
     for (size_t i = 0; i < n; i++) {
         struct permit *p = h->path.permits[i];
-        struct permit_hold *to = hold_is_callers_slot(p) ? &slots : h;
+        struct permit_hold *to = permit_is_callers_slot(p) ? &slots : h;
 
         to->amounts[to->path.n] = h->amounts[i];
         to->buckets[to->path.n] = h->buckets[i];

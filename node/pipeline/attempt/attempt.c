@@ -115,7 +115,6 @@ struct attempt *attempt_new(struct call *call, struct candidate c)
     a->req = r;
     a->call = call;
     a->api = call->api;
-    list_init(&a->link);
     sm_init(&a->sm, "attempt", attempt_states, ATTEMPT_RESERVING);
     a->step = r->worker->pipeline->attempt_steps;
     a->view = view_ref(r->view);
@@ -202,7 +201,7 @@ void attempt_free(struct attempt *a)
     attempt_relay_end(a);
     req_late_cost_end(&a->late, w);
     sm_move(&a->sm, ATTEMPT_DONE);
-    if (!list_empty(&a->link)) {
+    if (a->is_drain) {
         drain_end(a);
     }
     timer_stop(&a->drain_timer);

@@ -107,7 +107,7 @@ struct attempt {
     bool is_withdrawn;       /* Its refusal only means attempt_withdraw(). */
     bool must_drain;         /* Closing the connection would not stop the provider's work. */
     struct standby *standby; /* Set while it may get its request back; see hedge.h. */
-    struct list link;        /* In worker->drains while it is draining. */
+    bool is_drain;           /* It counts among the drains; see drain.h. */
     struct timer drain_timer;
     struct req_late_cost late;
     /* What it holds of rate limits; see rate_limit.h. It is last, because its end is not zeroed. */

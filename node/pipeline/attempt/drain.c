@@ -65,7 +65,6 @@ bool drain_is_full(const struct call *call, const struct candidate *c)
 
 void drain_end(struct attempt *a)
 {
-    list_remove(&a->link);
     drain_count(a, -1);
 }
 
@@ -128,7 +127,7 @@ static void attempt_drain(struct attempt *a)
     }
     drain_forget_prompt(a);
     phase_check(a, PHASE_READING);
-    list_push_back(&a->worker->drains, &a->link);
+    a->is_drain = true;
     drain_count(a, 1);
     metric_inc(METRIC_upstream_drained_total);
     timer_start(&a->drain_timer, DRAIN_AFTER_CLIENT_MS);
@@ -286,6 +285,9 @@ void attempt_abandon(struct attempt *a, enum attempt_end end)
     chunkq_deinit(&a->relay.piece);
     (void)attempt_is_wanted(a);
     if (call != NULL) {
+        if (end == ATTEMPT_FAILED) {
+            failover_on_failure(a);
+        }
         attempt_count_time(a);
         attempt_end_repair(a);
         attempt_detach(a);

@@ -381,7 +381,7 @@ bool call_plan_cheaper(struct call *call, const struct view_budget *b)
     const struct route_plan present = call->plan;
     const struct req_error error = r->error;
 
-    if (call->routing != CALL_ROUTED || call->hedge != NULL) {
+    if (call->routing != CALL_ROUTED || call->hedge != NULL || call->schedule.is_closed) {
         return false;
     }
     if (route_plan_cheaper(r, &q, b) && route_restrict(r, NULL)) {

@@ -43,7 +43,6 @@ void req_worker_init(struct req_worker *w, const struct pipeline *pipeline, stru
     record_ring_init(&w->records);
     records_out_init(&w->rows, l);
     list_init(&w->open);
-    list_init(&w->drains);
     req_body_init_worker(w);
 }
 

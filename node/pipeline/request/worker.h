@@ -114,8 +114,7 @@ struct req_worker {
     uint64_t described_s, n_described; /* Refusals of budgets in that second; see sizing.c. */
 
     /* Work that a drain waits for. */
-    struct list open;   /* Requests. */
-    struct list drains; /* Attempts whose client has disconnected, oldest first. */
+    struct list open; /* Requests. */
     size_t n_open, n_drains;
     size_t late_bytes;   /* Of the rows whose content another thread is cutting. */
     size_t watch_bytes;  /* Of the bodies that wait for their fingerprint; see miss_watch.h. */

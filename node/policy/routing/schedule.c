@@ -25,6 +25,7 @@ struct schedule_offer {
 struct schedule_choice {
     bool is_now;      /* It does not wait. */
     bool is_beside;   /* A call is open, or waits to be admitted. */
+    bool has_call;    /* It has been sent. */
     bool is_race;     /* The allowance for races pays, or nobody does. */
     bool spares_same; /* No other model may answer. */
     bool needs_other;
@@ -154,6 +155,9 @@ static uint64_t schedule_patience_us(const struct schedule *s, const struct cand
         c->block == BLOCK_CROWD || c->block == BLOCK_BACKOFF ||
         (c->block == BLOCK_PAUSE && schedule_retries_max(s, c) > 0 && s->client_tries != 1);
 
+    if (c->block == BLOCK_PAUSE && c->queue_us > 0 && s->queued_us != 0) {
+        return now_us; /* Its queue is over. */
+    }
     return waits ? now_us + SCHEDULE_PATIENCE_US - MIN(s->waited_us, SCHEDULE_PATIENCE_US) : now_us;
 }
 
@@ -163,12 +167,13 @@ static bool schedule_suits(const struct schedule *s, const struct schedule_choic
     if (!candidate_is_live(c) || (c->is_other ? how->spares_same : how->needs_other)) {
         return false;
     }
-    if (how->is_beside) {
-        return !c->has_failing_probes && !c->is_unlisted &&
-               !(c->is_out && (how->needs_well || (how->is_race && c->is_tried)));
+    if (how->is_beside && (c->has_failing_probes || c->is_unlisted ||
+                           (c->is_out && (how->needs_well || (how->is_race && c->is_tried))))) {
+        return false;
     }
-    /* Two limits must not hand a request back and forth. */
-    return c->standing == CANDIDATE_OPEN || (c->block != BLOCK_PERMIT && c->block != BLOCK_MONEY) ||
+    /* Two lines must not hand a request back and forth. */
+    return how->has_call || c->standing == CANDIDATE_OPEN ||
+           (c->block != BLOCK_PERMIT && c->block != BLOCK_MONEY) ||
            c->refused_after < s->n_failures;
 }
 
@@ -323,6 +328,7 @@ static struct schedule_move schedule_race(const struct schedule *s,
 {
     struct schedule_choice how = {.is_now = true,
                                   .is_beside = true,
+                                  .has_call = true,
                                   .is_race = true,
                                   .spares_same = schedule_spares_same(s, open, now_us)};
     struct schedule_move m = schedule_choose(s, &how, now_us).move;
@@ -363,6 +369,7 @@ static struct schedule_move schedule_leave_line(const struct schedule *s,
     const struct schedule_choice how = {.is_now = true,
                                         .is_beside = true,
                                         .spares_same = schedule_spares_same(s, open, now_us),
+                                        .has_call = open->n_raced > 0,
                                         .needs_well = true,
                                         .without = s->was_tried ? NULL : s->current};
     struct schedule withdrawn = *s;
@@ -383,8 +390,10 @@ static struct schedule_move schedule_leave_line(const struct schedule *s,
 static struct schedule_move schedule_idle(const struct schedule *s,
                                           const struct schedule_calls *open, uint64_t now_us)
 {
-    const struct schedule_choice how = {
-        .is_now = true, .is_beside = true, .spares_same = schedule_spares_same(s, open, now_us)};
+    const struct schedule_choice how = {.is_now = true,
+                                        .is_beside = true,
+                                        .has_call = true,
+                                        .spares_same = schedule_spares_same(s, open, now_us)};
     const struct schedule_move m = schedule_choose(s, &how, now_us).move;
     uint64_t until_us = now_us + SCHEDULE_LOOK_US;
 

@@ -2,30 +2,32 @@
  * are SEND to a candidate, WAIT until a time, and FAIL. Every event changes the standing of a
  * candidate, and then asks it again. No candidate leaves the plan.
  *
- *                   SEND                  output: it serves the client
- *        OPEN --------------> RUNNING ---------------------------------->
- *        |  ^                 |  ^   |
- *  pause,|  | its end   error,|  |   | an error or a refusal that will not pass
- *  crowd v  |         refusal v  |   v
- *        BLOCKED -------------'  |  CLOSED <--- from any standing: an error that rules it out,
- *           '--------------------'              such as a content block or the caller's own limit
- *              SEND, once it is ready
- *
- * A RUNNING candidate first asks its limits and budgets. They grant the call, block it in their
- * lines, or refuse it. A fallback for one kind of error is dormant until that error opens it.
+ *   from      to        when
+ *   dormant   OPEN      the one kind of error occurs for which it is a fallback
+ *   OPEN      BLOCKED   it is paused or crowded; the end of that opens it again
+ *   OPEN      RUNNING   SEND. Limits and budgets grant the call, keep it in a line, or refuse it
+ *   BLOCKED   RUNNING   SEND, once it is ready
+ *   RUNNING   (done)    it has output, and serves the client
+ *   RUNNING   OPEN      its call is withdrawn from a line
+ *   RUNNING   BLOCKED   an error or a refusal that may pass
+ *   RUNNING   CLOSED    any other, or its call is raced and then fails or loses
+ *   any       CLOSED    an error rules it out; a content block or the caller's own limit closes all
+ *   any       RUNNING   its raced call wins after all, or it gets a corrected request (`again`)
  *
  *   blocked by  because                             it is ready        a request waits for that
  *   PAUSE       it has returned 429                 at its retry time  30 s in all, or in its queue
  *   BACKOFF     it has failed this request          after 0.25 to 8 s  30 s in all
  *   LOST        the request got lost on the way     at once
  *   SPILL       it was full, and has a queue        at once            in that queue
- *   PERMIT      a rate limit has refused it         at its retry time  only beside an open call
- *   MONEY       a budget has refused a race         after 0.25 to 4 s  only beside an open call
+ *   PERMIT      a rate limit has refused it         at its retry time  never; see below
+ *   MONEY       a budget has refused a race         after 0.25 to 4 s  never; see below
  *   CROWD       too many abandoned calls are there  when one ends      30 s in all
  *
- * Candidates rank in this order: a trial or a repeat; well ones; one that has spilled; ejected
- * ones; those that have failed this request; those whose probes fail; ejected ones that have failed
- * it. Of those that have failed, the last comes first. The moves follow from what is open:
+ * What has refused is asked again only beside a sent call, or after one has failed. Health says
+ * which targets are ejected, suspect or due for a trial (node/gov/health/machine.h). Candidates
+ * rank in this order: a trial; well ones; SPILL; ejected ones; those that have failed this request;
+ * those whose probes fail; ejected ones that have failed it. Of those that have failed, the last
+ * comes first. The moves follow from what is open:
  *
  *   nothing              SEND to the best candidate, or WAIT for it. A better one is worth 5 s
  *                        more, or its queue. Of equal ones the first to be ready wins. Else FAIL.
@@ -33,8 +35,9 @@
  *   a sent call          WAIT, or race it (race.h): SEND to the best candidate that is ready.
  *   only raced calls     SEND to the best candidate that is ready, or WAIT.
  *
- * A retry is a SEND to a candidate that was tried. Moves, retries and races are paid from the
- * allowances of extra_calls.h. No wait ends so late that a usual call would miss its client.
+ * A retry is a SEND to a candidate that was tried. The route's `retries` and the client bound their
+ * number. Moves, retries and races are paid from the allowances of extra_calls.h. No wait ends so
+ * late that a call of the usual length would miss its client.
  * Time and randomness are passed in. Thread: the request's. */
 #ifndef NODE_POLICY_ROUTING_SCHEDULE_H_
 #define NODE_POLICY_ROUTING_SCHEDULE_H_
@@ -141,6 +144,8 @@ void schedule_on_refusal(struct schedule *s, enum candidate_block why, uint64_t 
                          uint64_t now_us);
 /* The same, but nothing has refused it. */
 void schedule_on_withdrawal(struct schedule *s);
+/* A call at @c that had been raced has failed. */
+void schedule_on_raced_failure(struct schedule *s, struct candidate *c);
 /* The race is over, and the call at @c is the request's only one. */
 void schedule_on_race_end(struct schedule *s, struct candidate *c);
 /* Closes every candidate that could still get the request, and the current one when it fails. */

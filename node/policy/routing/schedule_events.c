@@ -1,4 +1,4 @@
-/* What changes the standing of candidates: health, the scheduler's own moves, and their outcomes. */
+/* What changes the standing of candidates: health, the scheduler's moves, and their outcomes. */
 #include "base/check.h"
 #include "base/lang.h"
 #include "node/gov/health/blame.h"
@@ -62,6 +62,12 @@ void schedule_refresh(struct schedule *s, uint64_t now_us)
         if (c->standing == CANDIDATE_BLOCKED && !c->is_tried &&
             (c->block == BLOCK_PAUSE || c->block == BLOCK_CROWD)) {
             c->standing = CANDIDATE_OPEN;
+        }
+        if (c->is_crowded && c->is_claimed) { /* Another team's request may test it. */
+            c->is_claimed = false;
+            health_feed(c->health, (struct health_event){.input = HEALTH_TRIAL_UNSENT,
+                                                         .of = {0, s->plan->caller, s->plan->class},
+                                                         .now_us = now_us});
         }
         if (s->health != NULL && c->provider->spec.dialect != SPEC_DIALECT_SIM &&
             (c->health != NULL || (c->health = route_record(s->health, c)) != NULL)) {
@@ -176,16 +182,30 @@ void schedule_on_refusal(struct schedule *s, enum candidate_block why, uint64_t 
     s->n_delays += why == BLOCK_MONEY;
 }
 
-/* What has refused a race is asked again if the last call fails. */
+/* The call that has ended may have held what a limit or a budget lacked. */
+static void schedule_forget_refusals(struct schedule *s)
+{
+    for (struct candidate *c = s->plan->candidates; c < s->plan->candidates + s->plan->n; c++) {
+        if (c->standing == CANDIDATE_BLOCKED &&
+            (c->block == BLOCK_MONEY || c->block == BLOCK_PERMIT)) {
+            c->ready_us = c->refused_after = 0;
+        }
+    }
+}
+
+void schedule_on_raced_failure(struct schedule *s, struct candidate *c)
+{
+    s->n_failures++;
+    c->standing = c != s->current ? CANDIDATE_CLOSED : c->standing;
+    schedule_forget_refusals(s);
+}
+
 void schedule_on_race_end(struct schedule *s, struct candidate *c)
 {
     for (struct candidate *it = s->plan->candidates; it < s->plan->candidates + s->plan->n; it++) {
-        if (it->standing == CANDIDATE_RUNNING) {
-            it->standing = CANDIDATE_CLOSED;
-        } else if (it->standing == CANDIDATE_BLOCKED && it->block == BLOCK_MONEY) {
-            it->ready_us = it->refused_after = 0;
-        }
+        it->standing = it->standing == CANDIDATE_RUNNING ? CANDIDATE_CLOSED : it->standing;
     }
+    schedule_forget_refusals(s);
     c->standing = CANDIDATE_RUNNING;
     c->is_tried = true;
     s->current = c;
@@ -198,6 +218,6 @@ void schedule_close(struct schedule *s)
 {
     s->is_closed = true;
     for (struct candidate *c = s->plan->candidates; c < s->plan->candidates + s->plan->n; c++) {
-        c->standing = candidate_is_live(c) ? CANDIDATE_CLOSED : c->standing;
+        c->standing = c->standing == CANDIDATE_RUNNING ? c->standing : CANDIDATE_CLOSED;
     }
 }

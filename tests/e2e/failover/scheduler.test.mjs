@@ -56,7 +56,8 @@ test('the scheduler', { concurrency: true }, async (t) => {
     }),
 
     t.test("one target's retry time is worth more than another's outage", async () => {
-      for (const [errors, status] of [[{ a: limited('45'), b: BUSY }, 429], [{ a: BUSY, b: limited('45') }, 429], [{ a: limited('3600'), b: BUSY }, 503]]) {
+      for (const [errors, status] of [[{ a: limited('45'), b: BUSY }, 429], [{ a: BUSY, b: limited('45') }, 429], [{ a: limited('3600'), b: BUSY }, 503],
+        [{ a: limited('45'), b: { ...BUSY, headers: { 'x-should-retry': 'false' } } }, 503]]) {
         const { status: got, headers } = await (await route(['a', 'b'], errors)).ask();
         assert.equal(got, status);
         assert.ok(status !== 429 || (headers['retry-after'] > 0 && headers['retry-after'] <= 45), headers['retry-after']);

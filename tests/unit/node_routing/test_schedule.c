@@ -20,28 +20,29 @@ static const struct state {
     int rank; /* -1: it never gets the request. */
     unsigned patience_s;
     bool is_retry;
-} states[] = {{{.standing = CANDIDATE_OPEN}, 0, 0, false},
-              {{BLOCKED(PAUSE, 2)}, 0, 30, false},
-              {{BLOCKED(PAUSE, 20)}, 0, 30, false},
-              {{BLOCKED(PAUSE, 50)}, 0, 30, false},
-              {{BLOCKED(PAUSE, 50), .queue_us = 60 * S}, 0, 60, false},
-              {{BLOCKED(PAUSE, 2), .is_tried = true}, 0, 30, true},
-              {{BLOCKED(PAUSE, 20), .is_tried = true, .queue_us = 60 * S}, 0, 60, false},
-              {{BLOCKED(CROWD, 1)}, 0, 30, false},
-              {{BLOCKED(SPILL, 0)}, 1, 0, false},
-              {{.standing = CANDIDATE_OPEN, .is_out = true}, 2, 0, false},
-              {{BLOCKED(PAUSE, 2), .is_out = true}, 2, 30, false},
-              {{BLOCKED(BACKOFF, 0), .is_tried = true}, 3, 30, true},
-              {{BLOCKED(BACKOFF, 1), .is_tried = true}, 3, 30, true},
-              {{BLOCKED(BACKOFF, 40), .is_tried = true}, 3, 30, true},
-              {{BLOCKED(LOST, 0), .is_tried = true}, 3, 0, true},
-              {{BLOCKED(PERMIT, 0)}, 3, 0, false},
-              {{BLOCKED(PERMIT, 2)}, 3, 0, false},
-              {{.standing = CANDIDATE_OPEN, .is_out = true, .has_failing_probes = true}, 4, 0, false},
+} states[] = {
+    {{.standing = CANDIDATE_OPEN}, 0, 0, false},
+    {{BLOCKED(PAUSE, 2)}, 0, 30, false},
+    {{BLOCKED(PAUSE, 20)}, 0, 30, false},
+    {{BLOCKED(PAUSE, 50)}, 0, 30, false},
+    {{BLOCKED(PAUSE, 50), .queue_us = 60 * S}, 0, 60, false},
+    {{BLOCKED(PAUSE, 2), .is_tried = true}, 0, 30, true},
+    {{BLOCKED(PAUSE, 20), .is_tried = true, .queue_us = 60 * S}, 0, 60, false},
+    {{BLOCKED(CROWD, 1)}, 0, 30, false},
+    {{BLOCKED(SPILL, 0)}, 1, 0, false},
+    {{.standing = CANDIDATE_OPEN, .is_out = true}, 2, 0, false},
+    {{BLOCKED(PAUSE, 2), .is_out = true}, 2, 30, false},
+    {{BLOCKED(BACKOFF, 0), .is_tried = true}, 3, 30, true},
+    {{BLOCKED(BACKOFF, 1), .is_tried = true}, 3, 30, true},
+    {{BLOCKED(BACKOFF, 40), .is_tried = true}, 3, 30, true},
+    {{BLOCKED(LOST, 0), .is_tried = true}, 3, 0, true},
+    {{BLOCKED(PERMIT, 0)}, 3, 0, false},
+    {{BLOCKED(PERMIT, 2)}, 3, 0, false},
+    {{.standing = CANDIDATE_OPEN, .is_out = true, .has_failing_probes = true}, 4, 0, false},
     {{BLOCKED(BACKOFF, 1), .is_tried = true, .is_out = true}, 5, 30, true},
     {{BLOCKED(MONEY, 0), .refused_after = 1}, -1, 0, false},
-              {{.standing = CANDIDATE_CLOSED, .is_tried = true}, -1, 0, false},
-              {{.standing = CANDIDATE_IF_TOO_LONG}, -1, 0, false}};
+    {{.standing = CANDIDATE_CLOSED, .is_tried = true}, -1, 0, false},
+    {{.standing = CANDIDATE_IF_TOO_LONG}, -1, 0, false}};
 
 static const struct circumstances {
     unsigned n_retries, waited_s, leaves_s, usual_s;
@@ -89,7 +90,7 @@ static void world_init(struct world *w, size_t number)
 
 #define WORLDS (countof(circumstances) * countof(states) * countof(states) * countof(states))
 
-/* Returns in how many seconds the candidate @i can be called, or -1 if the request cannot use it. */
+/* Returns in how many seconds the candidate @i can be called, or -1 if it cannot be used. */
 static int ready_s(const struct world *w, size_t i)
 {
     const struct state *x = w->states[i];
@@ -157,6 +158,9 @@ static void a_content_block_closes_them_all(void **state)
         w.s.current->standing = CANDIDATE_RUNNING;
         schedule_close(&w.s);
         schedule_on_failure(&w.s, BLOCK_BACKOFF, 0, NOW);
+        for (size_t i = 0; i < N; i++) {
+            assert_int_equal(w.candidates[i].standing, CANDIDATE_CLOSED);
+        }
         assert_int_equal(schedule_next(&w.s, &(struct schedule_calls){}, NOW + 100 * S).kind,
                          SCHEDULE_FAIL);
     }
@@ -262,6 +266,29 @@ static void a_line_is_left_only_for_a_better_target(void **state)
     NEXT(1, 0, open.latest.phase = SCHEDULE_FOR_MONEY, open.latest.target.is_out = true);
     NEXT(-1, 0, open.latest.phase = SCHEDULE_FOR_MONEY, open.latest.target.is_out = true,
          w.candidates[1].is_out = w.candidates[2].is_out = true);
+    NEXT(2, 0, open.latest.phase = SCHEDULE_FOR_MONEY, open.latest.target.is_out = true,
+         w.candidates[1].standing = CANDIDATE_BLOCKED, w.candidates[1].block = BLOCK_PERMIT,
+         w.candidates[1].refused_after = 1,
+         w.candidates[2].is_tried = w.candidates[2].is_paid = true,
+         w.candidates[2].standing = CANDIDATE_BLOCKED, w.candidates[2].block = BLOCK_BACKOFF);
+}
+
+static void what_has_refused_a_race_is_asked_again_when_the_call_fails(void **state)
+{
+    (void)state;
+    for (enum candidate_block why = BLOCK_PERMIT; why <= BLOCK_MONEY; why++) {
+        struct schedule_move m = {.kind = SCHEDULE_SEND, .price = EXTRA_NONE};
+        struct world w;
+
+        (void)world_with_call(&w, 20);
+        w.plan.n = 2;
+        m.to = &w.candidates[1];
+        schedule_commit(&w.s, &m, NULL, NOW);
+        schedule_on_refusal(&w.s, why, 0, NOW);
+        schedule_on_race_end(&w.s, w.candidates);
+        schedule_on_failure(&w.s, BLOCK_NEVER, 0, NOW);
+        assert_int_equal(next_of(&w, &(struct schedule_calls){}), 1);
+    }
 }
 
 int main(void)
@@ -272,6 +299,7 @@ int main(void)
         cmocka_unit_test(every_request_ends),
         cmocka_unit_test(another_model_answers_only_on_evidence),
         cmocka_unit_test(a_line_is_left_only_for_a_better_target),
+        cmocka_unit_test(what_has_refused_a_race_is_asked_again_when_the_call_fails),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

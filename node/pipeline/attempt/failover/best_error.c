@@ -91,11 +91,11 @@ static bool best_error_is_among(const struct call *call, unsigned kinds)
     return call->best_error != NULL && (kinds >> call->best_error->kind & 1) != 0;
 }
 
-/* A timeout is different: the model may have run, which the client should know. */
+/* After a timeout the model may have run, and a final error must not invite a retry. */
 static bool best_error_is_outage(const struct attempt *a)
 {
-    return a != NULL && a->upstream.status >= 500 && !a->upstream.verdict.has_timed_out &&
-           a->upstream.claim != VERDICT_BLOCKED;
+    return a != NULL && a->upstream.status >= 500 && a->upstream.verdict.may_retry &&
+           !a->upstream.verdict.may_be_content;
 }
 
 bool best_error_outranks(struct call *call, enum best_error_kind kind)
@@ -104,7 +104,8 @@ bool best_error_outranks(struct call *call, enum best_error_kind kind)
     const unsigned better = best_error_yields_to[kind];
 
     /* A time to come back is worth more than the news of an outage, if SDKs heed it. */
-    if (paused != NULL && kind == BEST_ERROR_OTHER && best_error_is_outage(call->attempt) &&
+    if (paused != NULL && candidate_is_live(paused) && kind == BEST_ERROR_OTHER &&
+        best_error_is_outage(call->attempt) &&
         best_error_wait_ms(call, paused) <= RETRY_AFTER_S_MAX * 1000) {
         best_error_set_paused(call, paused);
         return true;

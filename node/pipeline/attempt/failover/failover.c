@@ -222,7 +222,8 @@ static void failover_look_at_line(struct attempt *a)
     }
     m = failover_decide(call, &open);
     /* A repair is for its own target. */
-    if (m.kind == SCHEDULE_SEND && a->translation.plan == NULL) {
+    if (m.kind == SCHEDULE_SEND && a->translation.plan == NULL &&
+        (a->race.joined_us == 0 || hedge_is_safe(a))) {
         failover_withdraw(a, &m);
         return;
     }

@@ -190,9 +190,10 @@ void failover_on_failure(struct attempt *a)
         (u->sent || u->status != 0) && u->status != 429 && rejection_has_acting_tools(a);
     enum candidate_block why = BLOCK_NEVER;
 
-    /* Under a hard budget, the resend on a stale connection needs its own reservation. */
-    if (u->was_stale ? !has_acted : failover_is_lost(a)) {
-        why = BLOCK_LOST;
+    if (a->relay.discards) {
+        why = BLOCK_NEVER; /* The call goes on there. */
+    } else if (u->was_stale ? !has_acted : failover_is_lost(a)) {
+        why = BLOCK_LOST; /* Under a hard budget, even this resend needs its own reservation. */
     } else if (u->verdict.may_retry && !has_acted) {
         why = u->claim == VERDICT_RATE_LIMITED ? BLOCK_PAUSE : BLOCK_BACKOFF;
     }

@@ -9,6 +9,9 @@
 #include "node/pipeline/request/declared.h"
 #include "node/policy/routing/route_terms.h"
 
+/* Of a client that leaves later, the length of a call matters only once the request waits. */
+#define FAILOVER_SOON_US 240000000
+
 /* A declared timeout begins anew with each byte, so keep-alives postpone it. */
 static void failover_look_at_client(struct call *call, uint64_t now_us)
 {
@@ -62,7 +65,8 @@ struct schedule_move failover_decide(struct call *call, const struct schedule_ca
     } else if (open->latest.phase == SCHEDULE_SENT) {
         failover_look_at_plan(call, s->current, now_us);
     } else if (s->current != NULL || call->queue != NULL || first->standing != CANDIDATE_OPEN ||
-               first->is_out || drain_is_full(call, first)) {
+               first->is_out || drain_is_full(call, first) ||
+               s->leaves_us < now_us + FAILOVER_SOON_US) {
         failover_look_at_plan(call, NULL, now_us); /* Otherwise routing has just looked. */
     }
     return schedule_next(s, open, now_us);

@@ -389,10 +389,8 @@ static void hedge_retake_slots(struct permit_hold *h, const struct permit_path *
         const struct permit_path one = {{limits->permits[i]}, 1};
         struct permit_hold slot = {.step = HOLD_NONE};
         struct permit_refusal why;
-        struct slice name;
 
-        if (one.permits[0]->meter == METER_CONCURRENCY &&
-            permit_owner(one.permits[0], &name) == KIND_LIMIT &&
+        if (permit_is_callers_slot(one.permits[0]) &&
             permit_hold_take(h->desk, &slot, &one, &(struct bound){.amount[UNIT_REQUESTS] = 1}, 0,
                              &why) == PERMIT_TAKEN) {
             ASSERT(h->path.n < PERMIT_PATH_MAX);
@@ -501,9 +499,7 @@ void hedge_on_standby_end(struct standby *s)
         return;
     }
     list_remove(&s->link);
-    if (s->latest.candidate_index != call->candidate_index) {
-        call->plan.candidates[s->latest.candidate_index].standing = CANDIDATE_CLOSED;
-    }
+    schedule_on_raced_failure(&call->schedule, &call->plan.candidates[s->latest.candidate_index]);
     if (!list_empty(&h->standbys)) {
         return;
     }

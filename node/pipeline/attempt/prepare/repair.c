@@ -350,6 +350,7 @@ void repair_on_end(const struct attempt *a)
     if (!a->translation.plan->may_be_blocked || repair_was_judged(&a->upstream)) {
         return;
     }
+    a->call->cheaper = NULL;
     for (struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
         if (candidate_is_live(c) && c != a->call->schedule.current &&
             !(p->any_error && c->entry != a->candidate.entry)) {
