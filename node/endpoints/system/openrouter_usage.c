@@ -43,7 +43,7 @@ static enum step_result own_key_respond(struct req *r, const struct own_key *k)
     litellm_key_write_time(&w, "expires_at", r->caller.key->spec.expires_ms);
     openrouter_key_write(&w, &k->budget, &k->usage);
     openrouter_key_fill(&w, "is_free_tier is_management_key is_provisioning_key", "false");
-    openrouter_key_fill(&w, "effective_budget organization_id workspace_id", "null");
+    openrouter_key_fill(&w, "data_policy effective_budget organization_id workspace_id", "null");
     openrouter_key_fill(&w, "allowed_data_regions budgets", "[]");
     openrouter_key_fill(&w, "rate_limit", "{\"requests\":-1,\"interval\":\"10s\",\"note\":\"\"}");
     openrouter_key_fill(&w, "free_model_daily_requests",
