@@ -64,7 +64,7 @@ static int64_t stated_limit(const struct risk_case *c)
     const i128 bad = c->stake.overdue + (c->budget.loss_ms < 600000 ? c->budget.doubt : 0);
     int64_t tokens = MAX(4096, MIN(left / 100 - prompt, 32768));
 
-    if (!c->target.is_suspect && bad <= c->budget.left / 10) {
+    if (!c->target.is_suspect && bad <= c->budget.left / (c->stake.overdue > 0 ? 10 : 6)) {
         const int64_t beyond = MIN(left / 20, left / 4 - held - prompt);
         const int64_t calm = MIN(MAX(32768, beyond), left / 8);
 
