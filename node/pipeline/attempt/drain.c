@@ -221,6 +221,9 @@ void attempt_detach(struct attempt *a)
         attempt_read_error_event(a);
         attempt_record_stream_error(a);
     }
+    if (!a->req->responded && !a->req->record->client_left && cutoff_has_kept(a->call)) {
+        a->upstream.has_rival = true; /* The kept response takes its place. */
+    }
     permit_hold_free_slots(&a->permits);
     attempt_verdict_on_client_gone(a);
     late_outcome_begin(a);

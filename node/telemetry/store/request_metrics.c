@@ -245,7 +245,7 @@ bool request_metrics_add(struct request_metrics *t, struct slice rows)
         if (r.wait_us > 0) {
             series_wait(t, &r, &key);
         }
-        if ((r.marks | r.twice_pusd) != 0) {
+        if ((r.marks | r.twice_pusd | r.twice_markup_pusd) != 0) {
             series_mark(t, &r, &key);
         }
         content |= r.input.n | r.output.n;

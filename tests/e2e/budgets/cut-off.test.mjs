@@ -171,6 +171,17 @@ for (const [what, plan, options, served] of [['a repeat', { writes: LONG }, {}, 
   });
 }
 
+test('a customer whose deadline ends the repeat pays for the first response, and the repeat was paid twice', async () => {
+  const t = await team('chat', { more: (name) => [{ kind: 'ratecard', name, spec: { match: { team: name }, markup_percent: 10 } }] });
+  assert.equal((await t.send({ writes: LONG, repeat: { waitMs: 6000 } }, { 'x-quorate-timeout-ms': '4000' })).status, 200);
+  const sums = await cluster.until('the late cost is recorded', async () => {
+    const [group] = (await cluster.admin('POST', 'query', { from: 'requests', filter: `team=${t.name}`, measures: 'sum(charged),sum(paid_twice)' })).groups;
+    return Number(group?.['sum(paid_twice)']) > 0 && group;
+  });
+  near(sums['sum(charged)'], 1.1 * t.calls()[0].usd);
+  near(sums['sum(paid_twice)'], t.calls()[1].usd);
+});
+
 test('guardrails check the kept response and its repeat, and only the whole one is cached', async () => {
   const t = await team('chat', { route: { cache: { ttl: '1h' } },
     more: (name) => [{ kind: 'guardrail', name, spec: { match: { team: name }, on: ['output'], checks: [{ type: 'regex', deny: ['Part 3'], action: 'redact' }] } }] });

@@ -14,6 +14,7 @@ import { promptFor, startWritingVendor } from '../lib/writing-vendor.mjs';
 
 const BUDGETS = [5, 20, 100, 2000];
 const HARD_MS = 6000; // Several times what makes a call late at a model that usually answers at once.
+const STAGGER_MS = 1500; // The vendor shares this process with the clients. All crowds at once would make it hang.
 const LONG_KINDS = [(tokens) => ({ writes: tokens }), (tokens) => ({ thinks: tokens - 300, writes: 300 }),
   (tokens) => ({ writes: tokens, calls: [{ name: 'write', input: { text: 'A long file.' } }] })];
 
@@ -77,7 +78,8 @@ test('a client gets what it would get directly, and every difference is recorded
     }
   }
   await cluster.caughtUp();
-  await Promise.all(teams.map(async (team) => {
+  await Promise.all(teams.map(async (team, i) => {
+    await sleep(i * STAGGER_MS);
     team.results = await play(team.api, team.day, (id) => ({ url: cluster.gatewayUrl(cluster.nodes[id % 3]), key: team.key, model: team.name }));
   }));
   await cluster.until('the vendor is idle', async () => vendor.open === 0);

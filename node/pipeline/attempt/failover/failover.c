@@ -111,7 +111,7 @@ static enum step_result failover_fail(struct call *call)
     const struct req_error *e;
 
     (void)call_queue_end_turn(call);
-    e = cutoff_serve_kept(call, false) ? NULL : best_error_respond(call);
+    e = cutoff_serve_kept(call) ? NULL : best_error_respond(call);
     if (e == NULL) {
         return STEP_RESPONDED;
     }
@@ -405,7 +405,7 @@ static bool failover_on_deadline(struct req *r, const struct req_error *e)
         pure_job_cancel_read(r);
         borrow_cancel(r);
         failover_cancel(r);
-        (void)cutoff_serve_kept(call, true);
+        (void)cutoff_serve_kept(call);
         req_resume(r, STEP_RESPONDED);
         return true;
     }

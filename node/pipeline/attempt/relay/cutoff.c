@@ -12,8 +12,6 @@
 #include "node/pipeline/request/agent.h"
 #include "node/pipeline/request/declared.h"
 
-#define CUTOFF_CODE "response_cut_off"
-
 /* A JSON response whose repeat is under way. */
 struct cutoff_kept {
     struct chunkq body;
@@ -138,7 +136,7 @@ static void cutoff_repeat(struct attempt *a)
 static void cutoff_repeat_stream(struct attempt *a)
 {
     hedge_on_win(a);
-    attempt_error(a, 502, CUTOFF_CODE, "%s", cutoff_note_text(a, &a->arena));
+    attempt_error(a, 502, "response_cut_off", "%s", cutoff_note_text(a, &a->arena));
     if (a->sm.state == ATTEMPT_RELAYING) {
         restart_begin(a);
     }
@@ -155,7 +153,7 @@ static void cutoff_invite(struct attempt *a)
     rec->finish_reason = finish_name(FINISH_LENGTH);
     cost_replace_calls(rec);
     restart_invite(
-        a, CUTOFF_CODE,
+        a, "response_cut_off",
         arena_printf(&a->arena, "%s A retry gets a higher limit.", cutoff_note_text(a, &a->arena)));
     attempt_done(a, CHARGE_NOTHING, ATTEMPT_CUT);
 }
@@ -236,7 +234,7 @@ void cutoff_keep(struct attempt *a)
     chunkq_init(&k->body);
     chunkq_move(&k->body, &a->relay.hold);
     cutoff_of(r)->kept = k;
-    attempt_error(a, 502, CUTOFF_CODE, "%s", cutoff_note_text(a, &a->arena));
+    attempt_error(a, 502, "response_cut_off", "%s", cutoff_note_text(a, &a->arena));
     cutoff_repeat(a);
 }
 
@@ -268,7 +266,7 @@ static void cutoff_restore_record(struct req *r, const struct cutoff_kept *k)
     record_why(rec, "The repeat failed, so the first response was served.");
 }
 
-bool cutoff_serve_kept(struct call *call, bool repeat_goes_on)
+bool cutoff_serve_kept(struct call *call)
 {
     struct req *r = call->req;
     struct cutoff *c = filter_state(r, &cutoff_filter);
@@ -280,9 +278,8 @@ bool cutoff_serve_kept(struct call *call, bool repeat_goes_on)
     }
     c->kept = nullptr;
     cutoff_restore_record(r, k);
-    /* A customer who has set a deadline or was blocked pays for the repeat, so not for this. */
-    delivery_resolve(r, k->due,
-                     !repeat_goes_on && record_charged(r->record) == record_charged(&k->record));
+    /* A customer whose repeat a guardrail has blocked has paid for that one. */
+    delivery_resolve(r, k->due, record_charged(r->record) == record_charged(&k->record));
     cutoff_leave_hint(call, (uint64_t)k->record.lowered_output);
 
     /* The filters expect an attempt. As for a cache hit, it has sent nothing. */

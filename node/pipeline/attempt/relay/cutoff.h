@@ -30,7 +30,7 @@ void cutoff_keep(struct attempt *a);
 /* Whether such a response waits. Its repeat is then the request's last attempt. */
 bool cutoff_has_kept(const struct call *call);
 /* The request is about to fail, and has no attempt. Returns true if it has got the kept response
- * instead. With @repeat_goes_on, the repeat is still read for its usage. */
-bool cutoff_serve_kept(struct call *call, bool repeat_goes_on);
+ * instead. */
+bool cutoff_serve_kept(struct call *call);
 
 #endif /* NODE_PIPELINE_ATTEMPT_RELAY_CUTOFF_H_ */

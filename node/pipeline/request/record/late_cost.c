@@ -77,6 +77,7 @@ static void req_late_cost_amend(const struct req_late_cost *l, struct record_rin
     rec.cost_pusd += l->cost.pusd;
     rec.discount_pusd += l->cost.discount_pusd;
     rec.markup_pusd += l->cost.markup_pusd;
+    rec.twice_pusd += l->cost.is_twice ? i128_to_i64_sat(l->cost.pusd) : 0;
     rec.unpriced = rec.unpriced || l->cost.is_unpriced;
     rec.input_tokens += l->cost.input_tokens;
     rec.output_tokens += l->cost.output_tokens;
