@@ -72,12 +72,11 @@ enum billing_rate admission_rate_rule(const struct admission *x)
                : BILLING_RATE_USED;
 }
 
-/* Accounts at the vendor with BILLING_RATE_LARGER have rates of millions, except the newest. */
 int64_t admission_rate_output(const struct admission *x, int64_t rate)
 {
     const enum billing_rate rule = x->in.is_open_ended ? admission_rate_rule(x) : BILLING_RATE_USED;
 
-    if (rule == BILLING_RATE_USED || (rate == 0 && (rule == BILLING_RATE_LARGER || x->takes_all))) {
+    if (rule == BILLING_RATE_USED || (rate == 0 && x->takes_all)) {
         return 0;
     }
     rate = rate > 0 ? rate / (x->takes_all ? RATE_ALL_PART : RATE_ADDED_PART) : RISK_AMPLE_TOKENS;

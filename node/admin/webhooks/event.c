@@ -77,7 +77,7 @@ static void event_doubt_advice(const struct event_view *e, struct jsonw *w)
         jsonw_kstr(
             w, "effect",
             condition_has(e->details, "output_limits", SLICE("lowered"))
-                ? "While doubt exceeds a tenth of what is left, output limits are lowered for ten "
+                ? "While doubt exceeds a sixth of what is left, output limits are lowered for ten "
                   "minutes after each lost call."
                 : "Output limits do not change.");
     }

@@ -82,6 +82,8 @@ test('a raise is not risked on one call after a response was cut off', async () 
   for (const node of cluster.nodes) assert.ok(await t.limit(node, 1) < 20000, `${asked.at(-1).limit} tokens`);
 });
 
+const agent = { 'user-agent': 'claude-cli/2.1.0 (external, cli)', 'x-claude-code-session-id': 'one' };
+
 // Starts a request, and returns once it has been sent or waits.
 async function begin(start) {
   const count = async () => asked.length + await waits(), before = await count(), response = start();
@@ -92,7 +94,7 @@ async function begin(start) {
 test('open calls lower a limit only to 32,768 tokens', async () => {
   const t = await team({ limit: 100 }), all = [];
   for (let i = 0; i < 12; i++) {
-    all.push((await begin(() => t.ask(cluster.nodes[i % 3], 'hold'))).response);
+    all.push((await begin(() => t.ask(cluster.nodes[i % 3], 'hold', { headers: agent }))).response); // It is not overdue for a minute.
     await t.limit(cluster.nodes[i % 3], 1); // Its answer empties the stake.
   }
   const held = asked.filter((q) => q.what === 'hold');
@@ -103,7 +105,7 @@ test('open calls lower a limit only to 32,768 tokens', async () => {
 });
 
 test('a request that does not fit takes 4,096 tokens after a while, and an agent waits on for its whole limit', async () => {
-  const t = await team({ limit: 20 }), agent = { 'user-agent': 'claude-cli/2.1.0 (external, cli)', 'x-claude-code-session-id': 'one' };
+  const t = await team({ limit: 20 });
   await cluster.apply(model(`${t.name}/dear`, { output_usd_per_mtok: 19000 }));
   await cluster.caughtUp();
   const holder = await begin(() => t.ask(a, 'hold', { to: `${t.name}/dear`, max_tokens: 1000 }));
@@ -277,9 +279,9 @@ test('doubt does not send a request from a target with errors to the one that ha
   assert.equal((await t.ask(a, 'flaky', { to: 'pair', headers: { 'x-quorate-timeout-ms': '30000' } })).status, 200);
 });
 
-test('once a tenth is in doubt, all nodes send the floor', async () => {
+test('once much is in doubt, all nodes send the floor', async () => {
   const t = await team({ limit: 10 }), other = await team({ limit: 10 }), to = `${other.name}/m`;
-  assert.ok((await t.ask(a, 'break')).status >= 500);
+  for (const node of [a, b]) assert.ok((await t.ask(node, 'break', { to: `${(await team({ limit: 1 })).name}/m` })).status >= 500);
   for (const node of cluster.nodes) await cluster.until('the limit has fallen', async () => await t.limit(node, 1, { to }) === 4096);
   near(await other.limit(a, 1), 31250);
 });
@@ -295,7 +297,7 @@ test('a limit that bounds nothing is not sent, and a vendor that counts one gets
   assert.equal(await rich.limit(a, 1), 32768, 'nothing shows that this model stops by itself');
   assert.equal(await poor.limit(a, 1, { to: listed }), 32768);
   assert.equal(await poor.limit(a, 1, { to: listed, max_tokens: 20000 }), 20000);
-  for (const [vendor, rate, tokens] of [['azure', 200_000, 10_000], ['azure', 2e6, 100_000], ['azure', 30_000, 4096], ['openai', 400_000, 20_000]]) {
+  for (const [vendor, rate, tokens] of [['azure', 200_000, 10_000], ['azure', 2e6, 100_000], ['azure', 30_000, 4096], ['openai', 400_000, 20_000], ['openai', undefined, 32768]]) {
     assert.equal(await (await team({ limit: 2000 }, { ...as(vendor), tokens_per_minute: rate })).limit(a, 1), tokens, `${vendor} at ${rate}`);
   }
 });

@@ -412,7 +412,7 @@ test('hedging', { concurrency: true, timeout: 240_000 }, async (t) => {
           { kind: 'budget', name, spec: { match: { team: name }, unit: 'usd', limit: (w.warm + 0.0078).toFixed(6), window: { every: 'once' } } });
         const { secret } = await c.key({ team: `${name}-other` });
         await c.caughtUp();
-        w.ask(n1, { model: `${name}-held-a/m`, max_tokens: 2000 }).catch(() => {});
+        w.ask(n1, { model: `${name}-held-a/m`, max_tokens: 1000, messages: user('x'.repeat(1800)) }).catch(() => {});
         const holder = await held.job('a'), job = await w.begin(n1, { max_tokens: 1000 });
         job.result.then(() => holder.answer());
         await c.until('the hedge waits', async () => (await c.admin('GET', `budgets/${name}/status`)).refusing_reason);

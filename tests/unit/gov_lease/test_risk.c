@@ -186,6 +186,18 @@ static void after_a_cut_a_call_gets_all_that_is_free(void **state)
     assert_true(risk_judge(&c).amount == c.call.floor);
 }
 
+static void a_repeat_that_has_waited_takes_all_that_is_free_rather_than_the_floor(void **state)
+{
+    struct risk_case c = lone_call(20 * USD, 0, 128000);
+
+    (void)state;
+    c.budget.held = 20 * USD - 20000 * TOKEN;
+    c.call.takes_all = true;
+    assert_int_equal(risk_judge(&c).action, RISK_SHORT);
+    c.call.wait = RISK_WEARY;
+    assert_true(risk_judge(&c).action == RISK_SEND && risk_judge(&c).amount == 20000 * TOKEN);
+}
+
 static void a_waiting_call_takes_the_floor_after_10_s_and_an_agent_after_60(void **state)
 {
     struct risk_case c = lone_call(20 * USD, 0, 128000);
@@ -395,6 +407,7 @@ int main(void)
         cmocka_unit_test(an_ample_budget_lowers_nothing_and_asks_nobody),
         cmocka_unit_test(after_a_cut_a_call_gets_all_that_is_free),
         cmocka_unit_test(half_stays_for_a_fallback_which_refuses_and_delays_nothing),
+        cmocka_unit_test(a_repeat_that_has_waited_takes_all_that_is_free_rather_than_the_floor),
         cmocka_unit_test(a_waiting_call_takes_the_floor_after_10_s_and_an_agent_after_60),
         cmocka_unit_test(after_its_wait_a_call_gets_the_rest),
         cmocka_unit_test(doubt_diverts_only_from_a_target_that_loses_calls),

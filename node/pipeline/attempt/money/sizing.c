@@ -262,13 +262,15 @@ static struct admission_room sizing_room(const struct attempt_sizing *s)
     const bool is_lent = wait == RISK_WAITED_OUT || loop_now_ms(a->worker->loop) < s->recall_ms;
     struct admission_room room = {
         .budget = s->budget, .rate_output = rate_bound_added_output(a), .refused = s->refused};
+    const bool is_refused =
+        s->races > 0 || (s->refused != 0 && loop_now_ms(a->worker->loop) >= a->terms.wait_until_ms);
     struct risk_case *c = &room.risk;
     i128 more;
 
     /* After a refusal of what seemed free, the request asks for no more than the floor. That
      * says nothing against its target, so it is no reason for a fallback. */
     c->target = (struct risk_target){.p80_ms = (int64_t)((health.p80_us + 999) / 1000),
-                                     .is_suspect = health.is_suspect || s->races > 0,
+                                     .is_suspect = health.is_suspect || is_refused,
                                      .has_failing_probes = health.has_failing_probes,
                                      .has_lost_calls = health.has_lost_calls};
     c->stake = sizing_own_stake(s, health.answered_us);
@@ -284,9 +286,9 @@ static struct admission_room sizing_room(const struct attempt_sizing *s)
         .most = sizing_left(s),
         .loss_ms = lost_ms > 0 ? loop_cluster_ms(a->worker->loop) - lost_ms : RISK_NO_LOSS};
     c->call = (struct risk_call){.wait = wait,
-                                 .has_fallback = a->terms.has_fallback && s->races == 0,
+                                 .has_fallback = a->terms.has_fallback && !is_refused,
                                  .is_rescue = a->terms.is_race || health.is_trial,
-                                 .takes_all = a->admission.takes_all && s->races == 0};
+                                 .takes_all = a->admission.takes_all && !is_refused};
     return room;
 }
 
@@ -531,6 +533,11 @@ static enum step_result sizing_decide(struct attempt_sizing *s)
     room = sizing_room(s);
     if (s->refusals == SIZING_REFUSALS_MAX) {
         return sizing_refuse(s);
+    }
+    if (can_wait && s->races > 0 && s->why.code == GOV_RESERVED &&
+        room.risk.call.wait < RISK_WEARY &&
+        (a->req->caller.agent != NULL || a->admission.takes_all)) {
+        return sizing_pause(s); /* The floor would cut it off, so it waits for its whole limit. */
     }
     if (!admission_can_shrink(&a->admission, s->budget) || sizing_is_hopeless(a, s->budget, left)) {
         action = clamp_apply(&a->admission, &room);
