@@ -3,7 +3,7 @@
 #include "node/pipeline/attempt/money/rate_bound.h"
 #include "node/pipeline/attempt/money/sizing.h"
 
-/* Above this part of a budget, the prompt's count is remembered, because a later turn may need it. */
+/* Above this part of a budget, the prompt's count is remembered for a later turn. */
 #define SIZING_NOTABLE 1024
 /* Below this part, it is a trifle: over a thousand would have to hang to fill a stake. */
 #define SIZING_TRIFLE       16384
