@@ -49,7 +49,7 @@
 #define FETCH_RESENDS_MAX       3 /* of a request that the other side has not looked at */
 #define FETCH_SEND_HEAD_MAX     (128u << 10) /* a request's head; refuse */
 #define DRAIN_AFTER_CLIENT_MS   30000        /* a stream whose client left is read for its usage */
-#define DRAIN_FETCHES_MAX       1024         /* per worker; over it the oldest is charged in full */
+#define DRAIN_FETCHES_MAX       1024         /* per worker; over it each team may have only a few */
 
 /* --- peers and consensus --- */
 #define WIRE_FRAME_BYTES_MAX (16u << 20) /* close */
