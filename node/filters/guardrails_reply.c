@@ -154,6 +154,9 @@ enum step_result guardrails_reply(struct call *call, struct slice text)
         chunkq_deinit(&q);
         return req_fail(r, 403, "guardrail_blocked", "%.*s", SLICE_FMT(text));
     }
+    if (call_is_restarted(call)) {
+        seam_pass(call->seam, &q);
+    }
     if (call->stores_items) { /* The client's next request may refer to the reply. */
         reply_store(r, &q);
     }

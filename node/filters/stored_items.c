@@ -12,20 +12,23 @@
  * Each begins with its origin, so that it is not found once its user or trace has been erased, nor
  * by another customer.
  *
- * A restarted stream can begin with the id of a response that a provider stores, and end with that
- * of another. FIRST_ID/successor has the second id, which replaces the first in later requests. */
+ * A restarted stream keeps its first id, as SDKs demand. If a provider has made that, the response
+ * is stored under another. FIRST_ID/successor has that one, which replaces it in later requests. */
 #include "node/filters/stored_items.h"
 
 #include "base/body/body.h"
 #include "base/body/bulk.h"
 #include "base/body/document.h"
+#include "base/crypto.h"
 #include "base/http/sse.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/strmap.h"
+#include "base/text/percent.h"
 #include "node/filters/filters.h"
 #include "node/filters/responses_body.h"
 #include "node/pipeline/request/customer.h"
+#include "node/pipeline/request/endpoint.h"
 #include "node/pipeline/request/offload/borrow.h"
 #include "node/pipeline/request/record/origin.h"
 #include "node/pipeline/request/record/record_policy.h"
@@ -35,6 +38,7 @@
 #define READS_MAX 20000 /* The most values that one request may need. */
 #define PREVIOUS  "previous_response_id"
 #define SUCCESSOR "/successor"
+#define RESPONSES "/v1/responses/"
 
 /* A read can outlive its request, so it is on the heap. */
 struct stored_read {
@@ -87,7 +91,7 @@ struct stored_items {
     struct slice id;   /* The request id within the response's id, once it is known to be stored. */
     bool is_over;      /* The response has been stored, or is not to be. */
     bool is_stored;
-    bool has_successor; /* Its stream has gone on under another id. */
+    bool has_successor; /* It is stored under another id than its client has. */
 };
 
 /* --- reading --- */
@@ -535,6 +539,69 @@ static enum step_result stored_run(struct req *r)
     return borrow_step(r, r->body.data.n_bytes, stored_begin, req_resume);
 }
 
+/* --- a first id in a path --- */
+
+struct stored_path {
+    struct req_worker *worker;
+    struct req *req; /* NULL once it is gone. */
+};
+
+/* Another endpoint deletes a response that the gateway stores. */
+static void stored_redirect(struct req *r, struct slice successor)
+{
+    struct exchange_request q = *exchange_request(r->exchange);
+    const size_t head = sizeof RESPONSES - 1 + r->params[0].n;
+    const struct slice id = percent_encode_copy(
+        r->arena, body_string(body_of_text(successor), r->arena), PERCENT_UNRESERVED);
+    struct endpoint_match m;
+
+    q.path = slice_str(arena_printf(r->arena, RESPONSES "%.*s%.*s", SLICE_FMT(id),
+                                    SLICE_FMT(slice_of(q.path.p + head, q.path.n - head))));
+    endpoint_find(r->worker, &q, endpoint_method(q.method), &m);
+    if (m.endpoint != NULL && m.allowed == 0) {
+        exchange_set_path(r->exchange, q.path);
+        r->endpoint = m.endpoint;
+        memcpy(r->params, m.params, sizeof r->params);
+    }
+}
+
+static void stored_on_path_read(void *owner, struct slice successor)
+{
+    const struct stored_path path = *(struct stored_path *)owner;
+
+    mem_free(owner);
+    if (path.req != NULL) {
+        if (successor.n > 0) {
+            stored_redirect(path.req, successor);
+        }
+        req_resume(path.req, STEP_NEXT);
+    }
+    path.worker->n_background--;
+    req_worker_check_idle(path.worker);
+}
+
+static enum step_result stored_read_path(struct req *r)
+{
+    struct slice id = r->params[0];
+
+    if (id.n == 0 || r->worker->items == NULL || stored_id_request(id).n > 0 ||
+        !slice_starts(exchange_request(r->exchange)->path, SLICE(RESPONSES))) {
+        return STEP_NEXT;
+    }
+    id = percent_decode(r->arena, id);
+    r->step_state = mem_dup(&(struct stored_path){r->worker, r}, sizeof(struct stored_path));
+    r->worker->n_background++;
+    item_store_get(r->worker->items, req_owner(r),
+                   slice_str(arena_join(r->arena, id, SLICE(SUCCESSOR))), ITEM_HERE,
+                   r->worker->mailbox, stored_on_path_read, r->step_state);
+    return STEP_WAIT;
+}
+
+static void stored_cancel_path(struct req *r)
+{
+    ((struct stored_path *)r->step_state)->req = NULL;
+}
+
 /* --- storing --- */
 
 static void stored_put(struct stored_items *s, const char *part, struct buf *value)
@@ -693,7 +760,7 @@ static void stored_follow_restart(struct stored_items *s, const struct seam *sea
     struct req *r = s->req;
     struct slice first, second;
 
-    if (!seam_changes_id(seam, &first, &second)) {
+    if (!seam_has_two_ids(seam, &first, &second)) {
         return;
     }
     first = body_string(body_of_text(first), r->arena);
@@ -737,10 +804,12 @@ static void stored_end(void *state)
     buf_deinit(&s->output);
 }
 
-const struct filter stored_items_filter = {"stored_items",
-                                           .rewrite = {.run = stored_run, .cancel = stored_cancel},
-                                           .access.run = stored_check_owners,
-                                           .output = stored_on_output,
-                                           .document = stored_on_document,
-                                           .stage = STAGE_READ,
-                                           .end = stored_end};
+const struct filter stored_items_filter = {
+    "stored_items",
+    .request = {.run = stored_read_path, .cancel = stored_cancel_path},
+    .rewrite = {.run = stored_run, .cancel = stored_cancel},
+    .access.run = stored_check_owners,
+    .output = stored_on_output,
+    .document = stored_on_document,
+    .stage = STAGE_READ,
+    .end = stored_end};

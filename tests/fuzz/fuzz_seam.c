@@ -35,7 +35,7 @@ static void run(uint8_t options, struct slice streams, size_t step, struct buf *
         ASSERT(seam_is_restarted(s) && !seam_can_restart(s));
     }
     buf_add_u8(out, (uint8_t)seam_stage(s));
-    buf_add_u8(out, seam_changes_id(s, &ids[0], &ids[1]));
+    buf_add_u8(out, seam_has_two_ids(s, &ids[0], &ids[1]));
     seam_free(s);
 }
 

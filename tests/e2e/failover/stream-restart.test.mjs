@@ -1,16 +1,19 @@
 // Streams that fail after their commit point: one that has shown only reasoning is restarted, a stalled one is ended, and the repeat
 // of a broken one goes elsewhere. The vendors behind the edge refuse a history that the real ones would (lib/strict).
 import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import net from 'node:net';
 import test from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { promisify } from 'node:util';
 import Anthropic from '@anthropic-ai/sdk';
 import { GoogleGenAI } from '@google/genai';
 import OpenAI from 'openai';
 import { ABANDONED, breakingEdge, ENDINGS, errorEvent, stall, VISIBLE } from '../lib/broken-streams.mjs';
 import { allFeatures } from '../lib/children.mjs';
 import { world } from '../lib/provider.mjs';
+import { python } from '../lib/python.mjs';
 import { keyIsKnown } from '../lib/records.mjs';
 import { eventsOf } from '../lib/replay.mjs';
 import { schemaFaults } from '../lib/schemas/check.mjs';
@@ -96,6 +99,9 @@ test('streams that break', { timeout: 600000 }, async (t) => {
     return name;
   }
 
+  // A change follows what the nodes have sent each other before.
+  const linksAreFlushed = () => cluster.apply({ kind: 'team', name: `later-${routes}`, spec: {} }).then(() => cluster.caughtUp());
+
   // The next calls get these faults, and later ones are served.
   function plan(...faults) { edge.fault = ({ isProbe }) => !isProbe && faults.shift(); }
   const hosts = () => edge.calls.map((call) => Number(call.headers['x-host']));
@@ -157,6 +163,32 @@ test('streams that break', { timeout: 600000 }, async (t) => {
     });
   }
 
+  await t.test("OpenAI's SDK for Python accepts a restarted stream", { skip: !python('openai') && "OpenAI's Python SDK is not installed" }, async () => {
+    const models = [await route('chat', 'chat'), await route('responses', 'responses'), await route('messages', 'responses')];
+    edge.fault = ({ headers, isProbe }) => !isProbe && headers['x-host'] === '0' && { after: 'reasoning', ending: closes };
+    const { stdout } = await promisify(execFile)(python('openai'), [`${import.meta.dirname}/../lib/accumulate.py`, urls[0], secret, ...models]);
+    assert.deepEqual([JSON.parse(stdout), hosts()], [models.map(() => ['assistant', ANSWER, ANSWER]), models.flatMap(() => [0, 1, 0, 1])]);
+  });
+
+  await t.test('an interaction is restarted, and can be continued', async () => {
+    const model = await route('messages', 'chat'), { interactions } = new GoogleGenAI({ apiKey: secret, httpOptions: { baseUrl: urls[0] } });
+    plan({ after: 'reasoning', ending: closes });
+    const events = await Array.fromAsync(await interactions.create({ model, input: 'What is it?', stream: true }));
+    assert.equal(events.map((e) => (e.delta?.type === 'text' ? e.delta.text : '')).join(''), ANSWER);
+    await interactions.create({ model, input: 'And then?', previous_interaction_id: events[0].interaction.id });
+    assert.match(JSON.stringify(edge.calls.at(-1).body), /What is it.*Forty-two.*And then/);
+    assert.deepEqual([hosts(), refusals()], [[0, 1, 0], []]);
+  });
+
+  await t.test('the cache never serves the abandoned reasoning', async () => {
+    const model = await route('chat', 'chat');
+    await cluster.apply({ kind: 'route', name: model, spec: { ...(await cluster.admin('GET', `routes/${model}`)).spec, cache: { tools: true } } });
+    await cluster.caughtUp();
+    plan({ after: 'reasoning', ending: closes });
+    const [restarted, repeated] = [await send('chat', model), await send('chat', model)];
+    assert.deepEqual([restarted, repeated].map(({ said, text }) => [said.text, text.includes('Perhaps')]), [[ANSWER, true], [ANSWER, false]]);
+  });
+
   await t.test('an error that comes with the first reasoning fails over too', async () => {
     for (const api of APIS) {
       const model = await route(api, api);
@@ -209,25 +241,36 @@ test('streams that break', { timeout: 600000 }, async (t) => {
     assert.deepEqual(events.map((e) => e.sequence_number), [...events.keys()]);
   });
 
-  await t.test('a stored response is found under each id that its client got, on any node', async () => {
+  await t.test('a stored response is found under the id that its client got, on any node', async () => {
     for (const [first, second] of [['messages', 'chat'], ['messages', 'responses'], ['responses', 'messages'], ['responses', 'responses']]) {
-      const model = await route(first, second);
+      const model = await route(first, second), isAtProvider = first === 'responses' && second === 'responses';
       plan({ after: 'reasoning', ending: closes });
-      const { events, said, text } = await send('responses', model, { more: { store: undefined } }), last = events.at(-1).response.id;
-      assert.equal(said.text, ANSWER, text);
-      for (const previous_response_id of new Set([events[0].response.id, last])) {
-        // The link between two ids reaches the other nodes a moment after this one.
-        for (const node of [0, 1, 2]) {
-          await cluster.until(`${first}, ${second}: node ${node} continues ${previous_response_id}`, async () => {
-            await send('responses', `${model}-1`, { node, history: question('responses', 'And then?'), more: { previous_response_id } });
-            const { body } = edge.calls.at(-1);
-            edge.calls.push({ body: {} });
-            return last.startsWith('resp_req_') ? /What is it.*Forty-two.*And then/.test(JSON.stringify(body)) : body.previous_response_id === last;
-          }, 10000);
-        }
+      const { events, said, text } = await send('responses', model, { more: { store: undefined } }), { id } = events[0].response;
+      assert.deepEqual([said.text, events.at(-1).response.id], [ANSWER, id], text);
+      const stored = isAtProvider && eventsOf(vendors.log.findLast((e) => JSON.stringify(e.body).includes('What is it')).answer)[0].response.id;
+      await linksAreFlushed();
+      for (const node of [0, 1, 2]) {
+        await send('responses', `${model}-1`, { node, history: question('responses', 'And then?'), more: { previous_response_id: id } });
+        const { body } = edge.calls.at(-1);
+        if (isAtProvider) assert.equal(body.previous_response_id, stored);
+        else assert.match(JSON.stringify(body), /What is it.*Forty-two.*And then/);
       }
       assert.deepEqual(refusals(), []);
+      for (const method of isAtProvider ? ['GET', 'DELETE'] : ['DELETE']) {
+        await cluster.until(`${method} finds it`, async () => (await fetch(`${urls[0]}/v1/responses/${id}`, { method, headers: { authorization: `Bearer ${secret}` } })).ok, 10000);
+      }
+      assert.deepEqual(edge.lookups.splice(0), isAtProvider ? ['GET', 'DELETE'].map((method) => `1 ${method} ${stored}`) : []);
+      if (!isAtProvider) assert.match((await send('responses', model, { more: { previous_response_id: id } })).text, /previous_response_not_found/);
     }
+  });
+
+  await t.test("a guardrail's own answer continues a restarted stream", async () => {
+    const model = await route('messages', 'messages');
+    await cluster.apply({ kind: 'guardrail', name: model, spec: { match: { provider: `${model}-1` }, on: ['input'], answer: 'No.', checks: [{ type: 'regex', deny: ['What'] }] } });
+    await cluster.caughtUp();
+    plan({ after: 'reasoning', ending: closes });
+    const { events, said } = await send('messages', model);
+    assert.deepEqual([said.text, events.filter((e) => e.type.endsWith('_start')).map((e) => e.index)], ['No.', [undefined, 0, 1]]);
   });
 
   await t.test("a broken request's repeat prefers another target, on any node and also unstreamed", async () => {
@@ -235,8 +278,7 @@ test('streams that break', { timeout: 600000 }, async (t) => {
       const model = await route('messages', 'chat'), history = question('messages', `Question ${i}`);
       plan({ after: 'text', ending });
       assert.ok((await send('messages', model, { history })).failed);
-      await cluster.apply({ kind: 'team', name: `later-${i}`, spec: {} }); // This follows the hint on the links between the nodes.
-      await cluster.caughtUp();
+      await linksAreFlushed();
       for (const asked of [question('messages', 'Another question'), history]) assert.ok(!(await send('messages', model, { history: asked, node: i, stream: i !== 1 })).failed);
       assert.deepEqual(hosts(), [0, 0, 1]);
     }
@@ -249,6 +291,16 @@ test('streams that break', { timeout: 600000 }, async (t) => {
     plan({ after: 'text', ending: stall });
     const { events } = await send('chat', model, { headers });
     assert.deepEqual([events.at(-1).error.type, events.at(-1).error.message], ['server_error', "The provider's stream has stalled."]);
+  });
+
+  await t.test("keep-alives end at the client's read timeout if no target sends anything", async () => {
+    for (const fallback of [{ after: 'nothing', ending: stall }, { after: 'nothing', ending: closes }]) {
+      const model = await route('chat', 'chat');
+      await cluster.apply({ kind: 'route', name: model, spec: { ...(await cluster.admin('GET', `routes/${model}`)).spec, hedge: 'any' } });
+      await cluster.caughtUp();
+      edge.fault = ({ headers, isProbe }) => !isProbe && (headers['x-host'] === '0' ? { after: 'nothing', ending: stall } : fallback);
+      assert.ok((await send('chat', model, { headers: { 'x-stainless-read-timeout': '4' } })).failed);
+    }
   });
 
   await t.test('a pause that the client would outwait ends nothing', async () => {

@@ -53,12 +53,18 @@ export const stall = () => {};
 const apiOf = (url) => Object.entries({ chat: /\/chat\/completions/, responses: /\/responses$/, messages: /\/messages(\?|$)/, gemini: /GenerateContent|generateContent/ })
   .find(([, pattern]) => pattern.test(url))?.[0];
 
-// Passes requests on to the server at `behind`, unless `edge.fault({headers, body, isProbe})` returns {after: 'reasoning' or 'text', ending}.
-// An unstreamed call then gets only the ending. `edge.calls` has the requests that were no probes.
+// Passes requests on to the server at `behind`, unless `edge.fault({headers, body, isProbe})` returns {after, ending}, where `after` is
+// 'nothing', 'reasoning' or 'text'. An unstreamed call then hangs or is cut off. `edge.calls` has the requests that were no probes.
 export async function breakingEdge(t, behind) {
-  const edge = { fault: () => null, calls: [] };
+  const edge = { fault: () => null, calls: [], lookups: [] };
   const server = http.createServer({ keepAliveTimeout: 0, requestTimeout: 0 }, async (req, res) => {
     if (refusesList(req, res)) return;
+    if (req.method !== 'POST') { // It asks for a stored response.
+      const id = req.url.split('/').at(-1);
+      edge.lookups.push(`${req.headers['x-host']} ${req.method} ${id}`);
+      res.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify({ id, object: 'response' }));
+      return;
+    }
     const bytes = await buffer(req), api = apiOf(req.url), call = { headers: req.headers, body: JSON.parse(bytes), isProbe: isHealthProbe(bytes.toString()) };
     const fault = api && edge.fault(call);
     if (api && !call.isProbe) edge.calls.push(call);
@@ -66,7 +72,7 @@ export async function breakingEdge(t, behind) {
       http.request(behind + req.url, { method: 'POST', headers: req.headers, agent: false }, (from) => from.pipe(res.writeHead(from.statusCode, from.headers)))
         .on('error', () => res.destroy()).end(bytes);
     } else if (call.body.stream || req.url.includes('streamGenerate')) {
-      const events = OPENINGS[api](call.body).slice(0, fault.after === 'text' ? 2 : 1).flat();
+      const events = OPENINGS[api](call.body).slice(0, ['nothing', 'reasoning', 'text'].indexOf(fault.after)).flat();
       res.writeHead(200, { 'content-type': 'text/event-stream' }).write(events.map(event).join(''), () => fault.ending(res, api));
     } else if (fault.ending !== stall) {
       res.destroy();

@@ -435,7 +435,7 @@ bool seam_is_restarted(const struct seam *s)
     return s->is_restarted;
 }
 
-bool seam_changes_id(const struct seam *s, struct slice *ret_first, struct slice *ret_second)
+bool seam_has_two_ids(const struct seam *s, struct slice *ret_first, struct slice *ret_second)
 {
     if (s->second_id.n > 0) {
         *ret_first = buf_slice(&s->id);

@@ -34,12 +34,12 @@ enum seam_stage seam_stage(const struct seam *s);
 bool seam_can_restart(const struct seam *s);
 /* Whether the client has the id of a response that the provider may store. */
 bool seam_is_stored_by_provider(const struct seam *s);
-/* What passes from now on is another stream from its start. With @takes_id it keeps its own id,
- * because no provider stores it under the first one. */
-void seam_restart(struct seam *s, bool takes_id);
+/* What passes from now on is another stream from its start. With @notes_id its own id is noted,
+ * because it is stored under that. The client never sees it: OpenAI's SDK for Python would fail. */
+void seam_restart(struct seam *s, bool notes_id);
 bool seam_is_restarted(const struct seam *s);
-/* Returns true, and both ids as JSON, once such a stream has shown its id. */
-bool seam_changes_id(const struct seam *s, struct slice *ret_first, struct slice *ret_second);
+/* Returns true, and both ids as JSON, once such a stream has begun. */
+bool seam_has_two_ids(const struct seam *s, struct slice *ret_first, struct slice *ret_second);
 /* Discards the unfinished event of a restarted stream, so that an error event can follow. */
 void seam_drop_unfinished(struct seam *s);
 

@@ -52,8 +52,8 @@ struct seam {
     struct seam_part part;
 
     /* After the restart. */
-    bool is_restarted, takes_id;
-    struct buf second_id;                     /* With @takes_id, as JSON. */
+    bool is_restarted, notes_id;
+    struct buf second_id;                     /* With @notes_id, as JSON. */
     uint64_t shift;                           /* What is added to each index. */
     uint64_t input_counts[SEAM_INPUT_COUNTS]; /* Of the dropped message_start. */
     struct buf out;                           /* What has not been passed on yet. */

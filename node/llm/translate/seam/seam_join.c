@@ -138,7 +138,7 @@ static void join_close_item(struct seam *s)
     join_close_event(s, &w, from);
 }
 
-void seam_restart(struct seam *s, bool takes_id)
+void seam_restart(struct seam *s, bool notes_id)
 {
     ASSERT(seam_can_restart(s));
     if (s->dialect == DIALECT_GEMINI) {
@@ -149,7 +149,7 @@ void seam_restart(struct seam *s, bool takes_id)
     s->open = SEAM_NOTHING;
     s->shift = s->n_blocks;
     s->is_restarted = true;
-    s->takes_id = takes_id;
+    s->notes_id = notes_id;
     seam_drop_unfinished(s);
 }
 
@@ -302,12 +302,12 @@ static void join_value(struct seam *s, struct jsonw *w, struct body v, enum join
     } else if (type == BODY_STRING && place == JOIN_ITEM_ID) {
         join_item_id(s, w, seam_json(s, v));
     } else if (place == JOIN_ID && s->id.n > 0) {
-        jsonw_raw(w, buf_slice(s->second_id.n > 0 ? &s->second_id : &s->id));
+        jsonw_raw(w, buf_slice(&s->id));
     } else if (place == JOIN_INDEX && body_u64(v, UINT32_MAX, &index)) {
         jsonw_u64(w, index + s->shift);
     } else if (place == JOIN_SEQUENCE) {
         jsonw_u64(w, s->n_events++);
-    } else if (place == JOIN_STORE && !s->takes_id) {
+    } else if (place == JOIN_STORE && !s->notes_id) {
         jsonw_bool(w, s->is_stored);
     } else {
         jsonw_raw(w, seam_json(s, v));
@@ -326,7 +326,7 @@ static bool join_skips(struct seam *s, struct body event)
         }
         return true;
     }
-    if (s->takes_id && s->second_id.n == 0 && body_is(type, SLICE("response.created")) &&
+    if (s->notes_id && s->second_id.n == 0 && body_is(type, SLICE("response.created")) &&
         body_type(body_get(event, "response.id")) == BODY_STRING && body_is_valid(s->data)) {
         buf_add_slice(&s->second_id, seam_json(s, body_get(event, "response.id")));
     }

@@ -1,6 +1,7 @@
 #include "node/pipeline/attempt/relay/restart.h"
 
 #include "base/check.h"
+#include "base/levels.h"
 #include "node/llm/dialect/finish.h"
 #include "node/llm/translate/seam/seam.h"
 #include "node/pipeline/attempt/failover/failover.h"
@@ -31,20 +32,21 @@ bool restart_is_harmless(const struct attempt *a)
 }
 
 /* Whether the id that the client has got leads to the abandoned response at its provider. */
-static bool restart_needs_new_id(const struct attempt *a)
+static bool restart_needs_link(const struct attempt *a)
 {
     return seam_is_stored_by_provider(a->call->seam) &&
            body_type(body_get(req_body(a->req), "store")) != BODY_FALSE;
 }
 
 /* Whether the stream could go on with another response. Only the gateway's own store can lead from
- * one id to the other. */
+ * one id to the other, and every node must know that. */
 static bool restart_has_seam(const struct attempt *a)
 {
     const struct seam *seam = a->call->seam;
 
     return seam != NULL && seam_can_restart(seam) &&
-           (a->call->stores_items || !restart_needs_new_id(a));
+           (!restart_needs_link(a) ||
+            (a->call->stores_items && view_feature_level(a->req->view) >= LEVEL_HEALTHY_DAY));
 }
 
 bool restart_is_possible(const struct attempt *a)
@@ -64,7 +66,7 @@ void restart_begin(struct attempt *a)
     struct req *r = a->req;
 
     ASSERT(a->sm.state == ATTEMPT_RELAYING);
-    seam_restart(a->call->seam, restart_needs_new_id(a));
+    seam_restart(a->call->seam, restart_needs_link(a));
     chunkq_deinit(&a->relay.piece);
     chunkq_deinit(&a->relay.last);
     r->responded = false;
