@@ -128,7 +128,7 @@ static bool serve_is_authentic(struct exchange *e, struct singleflight_worker *w
     struct view *v = gov_view(w->gov);
     uint8_t mac[SHA256_BYTES], theirs[SHA256_BYTES];
 
-    if (v == NULL || node.n == 0 || header.n != 2 * SHA256_BYTES ||
+    if (v == NULL || node.n == 0 || node.n > NAME_BYTES_MAX || header.n != 2 * SHA256_BYTES ||
         hex_decode(header, theirs, sizeof theirs) != 0) {
         return false;
     }
