@@ -12,7 +12,7 @@ import { keyIsKnown } from '../lib/records.mjs';
 
 const REQUESTS = 100, CALLS_MAX = 105, CALL_USD = 0.002;
 
-// One after another, later requests meet a target with history. Health probes are sent by time, so only the burst counts them.
+// One after another, later requests meet a target with history.
 for (const [name, pauseMs] of [['all at once', 0], ['one after another', 200]]) {
   test(`${REQUESTS} requests ${name} are served, and paid once`, { timeout: 300000 }, async (t) => {
     const asked = [];
@@ -48,7 +48,7 @@ for (const [name, pauseMs] of [['all at once', 0], ['one after another', 200]]) 
     t.diagnostic(`${asked.length} calls, of which ${probes} were probes`);
     assert.deepEqual(answers, answers.map((_, i) => `answer to question ${i}`));
     assert.equal(asked.length - probes, REQUESTS);
-    assert.ok(pauseMs > 0 || asked.length <= CALLS_MAX, `${asked.length} calls, of which ${probes} were probes`);
+    assert.ok(asked.length <= CALLS_MAX, `${asked.length} calls, of which ${probes} were probes`);
     let spent;
     await c.until('the ledger has all calls', async () => (spent = Number((await c.admin('GET', 'budgets/a/status')).spent)) > (REQUESTS - 0.5) * CALL_USD);
     assert.ok(spent < (asked.length + 0.5) * CALL_USD, `${spent} USD for ${asked.length} calls`);

@@ -339,6 +339,27 @@ static void test_leaving_a_silent_call_asks_for_a_probe_and_is_no_strike(void **
     health_free(h);
 }
 
+static void test_usual_wait_needs_no_probe_while_the_only_target_answers(void **state)
+{
+    struct health *h = health_new();
+    struct health_record *r = health_find(h, P, M, true);
+    struct health_watch earlier = {r, CALL, NOW - 6 * SECOND, .is_last = true};
+    struct health_watch only = {r, CALL, NOW, .is_last = true};
+    struct health_watch first = {r, CALL, NOW, .is_last = false};
+    struct health_watch later = {r, CALL, NOW + 2 * SECOND, .is_last = true};
+
+    (void)state;
+    health_watch_on_output(&earlier, NOW + SECOND);
+    health_watch_on_answer(&earlier, NOW + SECOND);
+    assert_int_equal(health_watch_last_need(&only, NOW + 5 * SECOND), HEALTH_NO_PROBE);
+    assert_int_equal(health_watch_last_need(&only, NOW + 60 * SECOND), HEALTH_URGENT_PROBE);
+    assert_int_equal(health_watch_last_need(&first, NOW + 5 * SECOND), HEALTH_ROUTINE_PROBE);
+    assert_int_equal(health_watch_last_need(&later, NOW + 7 * SECOND), HEALTH_ROUTINE_PROBE);
+    usual_add(&r->usual_first[0], 20 * SECOND);
+    assert_int_equal(health_watch_last_need(&only, NOW + 5 * SECOND), HEALTH_ROUTINE_PROBE);
+    health_free(h);
+}
+
 /* --- routes --- */
 
 static const struct view_provider providers[] = {
@@ -488,6 +509,7 @@ int main(void)
         cmocka_unit_test(test_classes_keep_their_numbers_between_nodes),
         cmocka_unit_test(test_nodes_share_few_times_and_count_each_once),
         cmocka_unit_test(test_leaving_a_silent_call_asks_for_a_probe_and_is_no_strike),
+        cmocka_unit_test(test_usual_wait_needs_no_probe_while_the_only_target_answers),
         cmocka_unit_test(test_who_answers_comes_first),
         cmocka_unit_test(test_all_want_a_pause),
         cmocka_unit_test(test_threads_share_one_record_a_model),
