@@ -42,6 +42,12 @@ bool cache_request_is_cacheable(const struct call *call);
  * key of those among which a similar one may be served. Returns false if the body is too large or
  * cannot be normalized. */
 bool cache_request_key(struct attempt *a, const struct slice *rest, uint8_t key[CACHE_KEY_BYTES]);
+/* Computes the key under which the requests in the cache's scope share a call, before guardrails
+ * have seen its response. Returns false if this request shares none. */
+bool cache_request_call_key(struct call *call, uint8_t key[CACHE_KEY_BYTES]);
+/* Appends all that tells two requests of one caller apart, except their bodies. */
+void cache_request_context(const struct call *call, struct buf *b);
+uint64_t cache_request_target(const struct candidate *c);
 
 /* --- cache_fill.c --- */
 

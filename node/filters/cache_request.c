@@ -41,7 +41,7 @@ static void cache_key_scope(const struct req *r, const struct spec_cache *spec, 
             cache_key_part(b, user);
             return;
         }
-        cache_key_part(b, SLICE("said")); /* cache_key_names() separates the users of one key. */
+        cache_key_part(b, SLICE("said")); /* cache_key_users() separates the users of one key. */
         break;
     case SPEC_SCOPE_KEY:
         break;
@@ -123,11 +123,8 @@ static bool cache_key_users(const struct req *r, const struct compat_options *co
 }
 
 /* A name from the client can only narrow the route's scope, so it need not be trusted. */
-static bool cache_key_names(struct attempt *a, bool per_user, struct buf *b)
+static void cache_key_namespaces(const struct compat_options *compat, struct buf *b)
 {
-    const struct req *r = a->req;
-    const struct compat_options *compat = compat_filter_options(r);
-
     if (compat != NULL && compat->namespaces.n > 0) {
         struct scope_names s = {.n = 0};
         for (size_t i = 0; i < compat->namespaces.n; i++) {
@@ -136,8 +133,6 @@ static bool cache_key_names(struct attempt *a, bool per_user, struct buf *b)
         cache_key_part(b, SLICE("namespace"));
         scope_write(&s, b);
     }
-    return !per_user ||
-           cache_key_users(r, compat, body_text(req_body(r), BODY_SETTINGS, &a->arena), b);
 }
 
 /* --- the rest of the key --- */
@@ -158,20 +153,25 @@ static void cache_key_owner(const struct call *call, struct buf *b)
     }
 }
 
-/* Hashes the set of targets. Their order can be random and some may be cooling down, so neither
- * counts. Two targets may have one model with different settings, and so may nested routes. */
+/* Two targets may have one model with different settings, and so may nested routes. */
+uint64_t cache_request_target(const struct candidate *c)
+{
+    const struct route_chain own = {c->route, c->outer};
+    uint64_t hash = c->target != NULL ? (uint64_t)(c->target - c->route->targets) : 0;
+
+    for (const struct route_chain *it = &own; it != NULL && it->route != NULL; it = it->outer) {
+        hash = slice_hash(it->route->name, hash ^ it->route->revision << 16);
+    }
+    return slice_hash(c->model, slice_hash(c->provider->name, hash));
+}
+
+/* The targets' order can be random and some may be cooling down, so neither counts. */
 static uint64_t cache_key_plan(const struct route_plan *p)
 {
     uint64_t sum = 0;
 
-    for (const struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
-        const struct route_chain own = {c->route, c->outer};
-        uint64_t hash = c->target != NULL ? (uint64_t)(c->target - c->route->targets) : 0;
-
-        for (const struct route_chain *it = &own; it != NULL && it->route != NULL; it = it->outer) {
-            hash = slice_hash(it->route->name, hash ^ it->route->revision << 16);
-        }
-        sum += slice_hash(c->model, slice_hash(c->provider->name, hash));
+    for (size_t i = 0; i < p->n; i++) {
+        sum += cache_request_target(&p->candidates[i]);
     }
     return sum;
 }
@@ -209,15 +209,33 @@ static bool cache_key_content(struct call *call, const struct slice *part, struc
     return cache_key_members(b, body);
 }
 
-bool cache_request_key(struct attempt *a, const struct slice *rest, uint8_t key[CACHE_KEY_BYTES])
+/* Appends what the provider gets beside the body. */
+static void cache_key_envelope(const struct call *call, struct arena *arena, struct buf *b)
 {
-    struct call *call = a->call;
-    struct req *r = a->req;
-    const struct view_route *route = call->plan.route;
+    const struct req *r = call->req;
     const struct exchange_request *q = exchange_request(r->exchange);
+    struct headers h;
+
+    buf_add_u64le(b, (uint64_t)req_output_max(r));
+    buf_add_u8(b, (uint8_t)r->dialect);
+    buf_add_u8(b, call->facts->stream);
+    cache_key_part(b, slice_str(call->facts->model));
+    cache_key_part(b, q->path);
+    headers_init(&h, arena);
+    provider_by_dialect(r->dialect)->headers(&h, SLICE(""), &q->headers, call->facts->stream);
+    cache_key_headers(b, &h);
+    cache_key_part(b, r->caller.vendor_key); /* An account has its own models and settings. */
+}
+
+/* Without @a, the key is that of the provider's own response, from any target. */
+static bool cache_key_of(struct call *call, struct attempt *a, const struct slice *rest,
+                         uint8_t key[CACHE_KEY_BYTES])
+{
+    struct req *r = call->req;
+    struct arena *arena = a != NULL ? &a->arena : r->arena;
+    const struct view_route *route = call->plan.route;
     const struct compat_options *compat = compat_filter_options(r);
     const int64_t rewound_ms = clock_rewound_ms(loop_clock(r->worker->loop));
-    struct headers h;
     uint64_t epoch;
     struct buf b;
     bool fit;
@@ -227,8 +245,10 @@ bool cache_request_key(struct attempt *a, const struct slice *rest, uint8_t key[
     }
     buf_init(&b, 4 * CACHE_BODY_BYTES);
     cache_key_scope(r, &route->spec.cache, &b);
+    cache_key_namespaces(compat, &b);
     /* The response to a similar question may repeat what only that question had. */
-    fit = cache_key_names(a, rest != NULL || route->spec.cache.scope == SPEC_SCOPE_USER, &b);
+    fit = (rest == NULL && route->spec.cache.scope != SPEC_SCOPE_USER) ||
+          cache_key_users(r, compat, body_text(req_body(r), BODY_SETTINGS, arena), &b);
     cache_key_owner(call, &b);
     epoch = origin_epoch(r, route->spec.cache.scope == SPEC_SCOPE_ORG);
     if (epoch > 0) { /* Entries do not say whose they are, so an erasure retires them all. */
@@ -238,18 +258,12 @@ bool cache_request_key(struct attempt *a, const struct slice *rest, uint8_t key[
         buf_add_u64le(&b, (uint64_t)rewound_ms);
     }
     buf_add_u64le(&b, route->revision);
-    buf_add_u64le(&b, cache_key_plan(&call->plan));
-    guardrails_filter_cache_key(r, &b);
-    buf_add_u64le(&b, rng_below(&r->worker->rng, (uint64_t)route->spec.cache.variants));
-    buf_add_u64le(&b, (uint64_t)req_output_max(r));
-    buf_add_u8(&b, (uint8_t)r->dialect);
-    buf_add_u8(&b, call->facts->stream);
-    cache_key_part(&b, slice_str(call->facts->model));
-    cache_key_part(&b, q->path);
-    headers_init(&h, &a->arena);
-    provider_by_dialect(r->dialect)->headers(&h, SLICE(""), &q->headers, call->facts->stream);
-    cache_key_headers(&b, &h);
-    cache_key_part(&b, r->caller.vendor_key); /* An account has its own models and settings. */
+    if (a != NULL) {
+        buf_add_u64le(&b, cache_key_plan(&call->plan));
+        guardrails_filter_cache_key(r, &b);
+        buf_add_u64le(&b, rng_below(&r->worker->rng, (uint64_t)route->spec.cache.variants));
+    }
+    cache_key_envelope(call, arena, &b);
     buf_add_u8(&b, rest != NULL);
     fit = fit && cache_key_content(call, rest, &b) && !b.full;
     if (compat != NULL) {
@@ -258,6 +272,28 @@ bool cache_request_key(struct attempt *a, const struct slice *rest, uint8_t key[
     crypto_sha256(buf_slice(&b), key);
     buf_deinit(&b);
     return fit;
+}
+
+bool cache_request_key(struct attempt *a, const struct slice *rest, uint8_t key[CACHE_KEY_BYTES])
+{
+    return cache_key_of(a->call, a, rest, key);
+}
+
+bool cache_request_call_key(struct call *call, uint8_t key[CACHE_KEY_BYTES])
+{
+    const struct compat_options *compat = compat_filter_options(call->req);
+
+    return (compat == NULL || compat->cache_max_age_s < 0) && cache_request_is_cacheable(call) &&
+           cache_key_of(call, NULL, NULL, key);
+}
+
+void cache_request_context(const struct call *call, struct buf *b)
+{
+    const struct compat_options *compat = compat_filter_options(call->req);
+
+    cache_key_namespaces(compat, b);
+    (void)cache_key_users(call->req, compat, SLICE("{}"), b);
+    cache_key_envelope(call, call->req->arena, b);
 }
 
 bool cache_request_may_store(const struct req *r)

@@ -8,8 +8,8 @@
  * costs nothing, because the first call settles by itself. If no response comes, the attempt goes
  * on to make its own call.
  *
- * On a route with a cache, every identical request counts as a retry. It waits only after the
- * cache's lookup, so that others can share the entry that it is about to fill. */
+ * On a route with a cache, every identical request in the cache's scope counts as a retry. It waits
+ * only after a miss, so that hits cost no more, and others can share the entry that it fills. */
 #include "base/check.h"
 #include "base/text/split.h"
 #include "node/filters/cache_i.h"
@@ -18,22 +18,21 @@
 #include "node/pipeline/attempt/money/rate_limit.h"
 #include "node/pipeline/attempt/upstream/target_health.h"
 #include "node/pipeline/call/hint.h"
+#include "node/pipeline/request/customer.h"
 
 #define REJOIN_PIECE_BYTES (128u << 10) /* Parsed in one turn of the loop. */
 
 struct rejoin {
     struct req *req;
     bool is_retry; /* The client says so. */
-    bool has_id;
-    unsigned body_version; /* Of the id. A target's guardrails may change the body. */
-    struct hint_id id;
 
     struct attempt *attempt; /* The one that waits or replays. */
     struct unread_wait wait; /* A request joins one call at most. */
     struct unread_owner owner;
     struct buf response; /* Empty unless one has come. */
 
-    const char *payer; /* The request that made the call; NULL until the replay begins. */
+    /* The request that made the call, or "" for another caller's. NULL until the replay begins. */
+    const char *payer;
     struct slice rest; /* What is left to replay. */
     struct loop_task task;
     bool is_over; /* Another attempt has followed the replay. */
@@ -55,42 +54,22 @@ static bool rejoin_is_retry(const struct req *r)
     return headers_get(h, "idempotency-key").n > 0;
 }
 
-static bool rejoin_is_cached(const struct req *r)
+static void rejoin_attach(struct req *r, bool is_retry)
 {
-    const struct view_route *route = call_of(r)->plan.route;
+    if (!call_of(r)->facts->stream && cache_request_may_store(r)) {
+        struct rejoin *j = filter_attach(r, &rejoin_filter, sizeof *j);
 
-    return route != NULL && route->spec.cache.on && r->worker->cache != NULL &&
-           req_own_header(r, "x-quorate-cache").n == 0;
-}
-
-static struct rejoin *rejoin_attach(struct req *r)
-{
-    struct rejoin *j;
-
-    if (!call_may_have_hint(call_of(r), HINT_ABANDONED) || call_of(r)->facts->stream ||
-        !cache_request_may_store(r)) {
-        return NULL;
+        j->req = r;
+        j->is_retry = is_retry;
     }
-    j = filter_attach(r, &rejoin_filter, sizeof *j);
-    j->req = r;
-    j->is_retry = rejoin_is_retry(r);
-    return j;
 }
 
 static enum step_result rejoin_resolve(struct req *r)
 {
-    (void)rejoin_attach(r);
-    return STEP_NEXT;
-}
-
-static struct hint_id rejoin_id(struct rejoin *j)
-{
-    if (!j->has_id || j->body_version != j->req->body.version) {
-        j->has_id = true;
-        j->body_version = j->req->body.version;
-        j->id = rejoin_request_id(call_of(j->req));
+    if (call_may_have_hint(call_of(r), HINT_ABANDONED) && rejoin_is_retry(r)) {
+        rejoin_attach(r, true);
     }
-    return j->id;
+    return STEP_NEXT;
 }
 
 static bool rejoin_is_uneasy(const struct req *r, const struct candidate *c)
@@ -107,9 +86,9 @@ static enum step_result rejoin_order_plan(void *state)
     struct rejoin *j = state;
     struct req *r = j->req;
     struct route_plan *p = &call_of(r)->plan;
-    const uint64_t hint = p->n > 1 && (j->is_retry || rejoin_is_cached(r))
-                              ? unread_find(&r->worker->flights, r->view, rejoin_id(j))
-                              : 0;
+    const uint64_t hint = p->n > 1 && j->is_retry ? unread_find(&r->worker->flights, r->view,
+                                                                rejoin_request_id(call_of(r)).hint)
+                                                  : 0;
 
     for (size_t i = 0; hint != 0 && i < p->n; i++) {
         struct candidate c = p->candidates[i];
@@ -148,16 +127,21 @@ static void rejoin_on_done(struct unread_wait *w, struct buf response)
 static enum step_result rejoin_wait(struct rejoin *j, struct attempt *a)
 {
     struct target_health health;
+    struct rejoin_id id;
 
     if (j->wait.is_joined || j->wait.key.target == rejoin_target(&a->candidate)) {
         return STEP_NEXT;
     }
+    id = rejoin_request_id(a->call);
+    if (!j->is_retry && !id.is_shared) {
+        return STEP_NEXT;
+    }
     health = target_health_of(a);
     j->attempt = a;
-    j->owner = rejoin_owner(a->req);
+    j->owner = rejoin_owner(a->req, id.is_shared);
     j->wait = (struct unread_wait){.worker = &a->worker->flights,
                                    .view = a->view,
-                                   .key = {rejoin_id(j), rejoin_target(&a->candidate)},
+                                   .key = {id.hint, rejoin_target(&a->candidate)},
                                    .complete_only = health.is_suspect || health.is_out,
                                    .on_joined = rejoin_on_joined,
                                    .done = rejoin_on_done};
@@ -208,7 +192,7 @@ static void rejoin_replay_head(struct rejoin *j, struct slice payer, struct slic
 
     j->payer = arena_strdup(j->req->arena, payer);
     record_why(j->req->record, "It got the response to %s, whose client had left, and which pays.",
-               j->payer);
+               payer.n > 0 ? j->payer : "an identical request");
     if (used != NULL && !a->byok) { /* What the response has stored lies in that account. */
         a->credential.current = used;
         (void)attempt_credential_grant(a);
@@ -222,7 +206,9 @@ static void rejoin_replay_head(struct rejoin *j, struct slice payer, struct slic
     for (struct slice line; (line = split_next(&j->rest, '\n')).n > 0;) {
         const struct slice name = split_next(&line, ':');
 
-        headers_add_static(&h, name, line);
+        if (payer.n > 0 || slice_eq(name, SLICE("content-type"))) {
+            headers_add_static(&h, name, line);
+        }
     }
     attempt_on_head(a, (int)status, &h);
     j->req->record->marks |= MARK_REJOINED;
@@ -252,6 +238,10 @@ static enum step_result rejoin_replay(struct rejoin *j, struct attempt *a)
 
     j->rest = buf_slice(&j->response);
     payer = split_next(&j->rest, '\n');
+    /* Like a hit in the cache, another caller learns nothing about the first request. */
+    if (!slice_eq(split_next(&j->rest, '\n'), customer_attributes(a->req))) {
+        payer = SLICE("");
+    }
     account = split_next(&j->rest, '\n');
     if (j->payer != NULL || j->wait.key.target != rejoin_target(&a->candidate) ||
         !slice_eq(split_next(&j->rest, '\n'), slice_str(rejoin_form(a)))) {
@@ -264,14 +254,28 @@ static enum step_result rejoin_replay(struct rejoin *j, struct attempt *a)
     return STEP_WAIT;
 }
 
+/* Whether the request has missed the cache, and must fill its entry. */
+static bool rejoin_has_missed(const struct req *r)
+{
+    const struct cache_state *c = filter_state(r, &cache_filter);
+
+    return c != NULL && !c->off && !c->refresh;
+}
+
 static enum step_result rejoin_when_permitted(struct attempt *a)
 {
     struct rejoin *j = filter_state(a->req, &rejoin_filter);
-    const struct cache_state *c;
     enum step_result next;
 
     /* The client of an identical request may have left while this one waited for its entry. */
-    if (j == NULL && (!rejoin_is_cached(a->req) || (j = rejoin_attach(a->req)) == NULL)) {
+    if (j == NULL &&
+        hints_exist(gov_health(a->worker->gov)->hints, HINT_ABANDONED,
+                    loop_now_ms(a->worker->loop)) &&
+        rejoin_has_missed(a->req)) {
+        rejoin_attach(a->req, false);
+        j = filter_state(a->req, &rejoin_filter);
+    }
+    if (j == NULL) {
         return STEP_NEXT;
     }
     if (a->permits.is_returned && (next = attempt_limits_retake(a)) != STEP_NEXT) {
@@ -280,8 +284,7 @@ static enum step_result rejoin_when_permitted(struct attempt *a)
     if (j->response.n > 0) {
         return rejoin_replay(j, a);
     }
-    c = filter_state(a->req, &cache_filter);
-    return j->is_retry || (c != NULL && !c->off && !c->refresh) ? rejoin_wait(j, a) : STEP_NEXT;
+    return j->is_retry || rejoin_has_missed(a->req) ? rejoin_wait(j, a) : STEP_NEXT;
 }
 
 /* --- the filter --- */
@@ -298,7 +301,7 @@ static void rejoin_headers(void *state, struct headers *h)
 {
     const struct rejoin *j = state;
 
-    if (j->payer != NULL && !j->is_over) {
+    if (j->payer != NULL && j->payer[0] != 0 && !j->is_over) {
         headers_add_str(h, "x-quorate-rejoined", j->payer);
     }
 }

@@ -5,26 +5,46 @@
 #include "node/pipeline/attempt/money/closing.h"
 #include "node/pipeline/call/hint.h"
 #include "node/pipeline/request/body_memory.h"
+#include "node/pipeline/request/customer.h"
+#include "node/policy/cache/key.h"
 
 /* Kept responses must not take the memory that the team's requests need. */
 #define KEEP_QUOTA_PARTS 4
 
-struct hint_id rejoin_request_id(struct call *call)
+bool rejoin_is_cached(const struct req *r)
 {
-    const struct slice key =
-        headers_get(&exchange_request(call->req->exchange)->headers, "idempotency-key");
-    struct hint_id id = call_request_id(call);
+    const struct view_route *route = call_of(r)->plan.route;
 
-    if (key.n > 0) { /* Another key is another operation, even with the same body. */
-        id.hash = crypto_sip_id((const uint8_t *)&id.hash, (const uint64_t[2]){}, key);
+    return route != NULL && route->spec.cache.on && r->worker->cache != NULL &&
+           req_own_header(r, "x-quorate-cache").n == 0;
+}
+
+struct rejoin_id rejoin_request_id(struct call *call)
+{
+    const struct req *r = call->req;
+    const struct exchange_request *q = exchange_request(r->exchange);
+    SCOPED(buf_deinit) struct buf context = {.cap = SIZE_MAX / 2};
+    uint8_t key[CACHE_KEY_BYTES];
+
+    if (rejoin_is_cached(r) && cache_request_call_key(call, key)) {
+        struct rejoin_id id = {.hint.caller = hint_caller(r), .is_shared = true};
+
+        memcpy(&id.hint.hash, key, sizeof id.hint.hash);
+        return id;
     }
-    return id;
+    cache_key_part(&context, customer_attributes(r));
+    cache_key_part(&context, r->caller.subject);
+    cache_key_part(&context, q->method);
+    cache_key_part(&context, q->query);
+    /* Another key is another operation, even with the same body. */
+    cache_key_part(&context, headers_get(&q->headers, "idempotency-key"));
+    cache_request_context(call, &context);
+    return (struct rejoin_id){call_request_id(call, buf_slice(&context)), false};
 }
 
 uint64_t rejoin_target(const struct candidate *c)
 {
-    return unread_target(
-        slice_hash(route_variant_of(c), slice_hash(c->model, slice_hash(c->provider->name, 0))));
+    return unread_target(cache_request_target(c));
 }
 
 const char *rejoin_form(struct attempt *a)
@@ -32,7 +52,7 @@ const char *rejoin_form(struct attempt *a)
     return arena_printf(&a->arena, "%d %d", (int)a->dialect, a->translation.translator != NULL);
 }
 
-struct unread_owner rejoin_owner(const struct req *r)
+struct unread_owner rejoin_owner(const struct req *r, bool is_shared)
 {
     const struct slice team = r->caller.key->spec.team;
     struct body_quotas quotas;
@@ -41,14 +61,17 @@ struct unread_owner rejoin_owner(const struct req *r)
     return (struct unread_owner){
         .team = team,
         .erasure = r->worker->flights.last_erasure(r->worker, team),
+        .keep_ms =
+            MIN(is_shared ? call_of(r)->plan.route->spec.cache.ttl_ms : UINT64_MAX, UNREAD_KEEP_MS),
         .meter = quotas.meter,
         .bytes_max = MIN(quotas.body_memory, r->worker->bodies->bytes_max / 2) / KEEP_QUOTA_PARTS};
 }
 
 struct keeping {
     struct attempt *attempt;
-    struct unread *unread; /* NULL once it has ended. */
-    const char *request_id, *form;
+    struct unread *unread;    /* NULL once it has ended. */
+    const char *payer, *form; /* Lines of the head. */
+    uint64_t added_output;    /* A limit that the others in its scope may not have; or 0. */
     bool has_head;
 };
 
@@ -76,7 +99,7 @@ static void keep_add_head(struct keeping *k)
 
     headers_init(&h, &a->arena);
     provider_response_headers(&a->upstream.headers, a->credential.secret, &h);
-    buf_printf(&head, "%s\n%s\n%s\n%d\n", k->request_id,
+    buf_printf(&head, "%s\n%s\n%s\n%d\n", k->payer,
                a->credential.current != NULL ? a->credential.current->account : "", k->form,
                a->upstream.status);
     for (const struct header *it = h.v; it < h.v + h.n; it++) {
@@ -106,10 +129,12 @@ static void keep_on_complete(void *state)
     struct keeping *k = state;
     const struct attempt *a = k->attempt;
     const struct chat_usage *u = chat_answer_usage(a->relay.parser);
+    const uint64_t tokens = u->known ? u->output_tokens : UINT64_MAX;
 
     keep_finish(k, k->has_head && !verdict_is_failure(&a->upstream.verdict) &&
                        chat_answer_error(a->relay.parser).n == 0 &&
-                       !clamp_has_cut(&a->admission, u->known ? u->output_tokens : UINT64_MAX));
+                       !clamp_has_cut(&a->admission, tokens) &&
+                       (k->added_output == 0 || u->output_tokens < k->added_output));
 }
 
 static bool keep_on_client_gone(void *state)
@@ -151,6 +176,8 @@ void rejoin_keep(struct attempt *a)
     struct req *r = a->req;
     struct unread_owner owner;
     struct unread *unread;
+    struct slice attributes;
+    struct rejoin_id id;
     struct keeping *k;
 
     if (a->stream || a->sm.state == ATTEMPT_RELAYING || a->relay.offloaded ||
@@ -159,18 +186,23 @@ void rejoin_keep(struct attempt *a)
         call_is_internal(a->call) || !cache_request_may_store(r)) {
         return;
     }
-    owner = rejoin_owner(r);
-    unread =
-        unread_begin(&a->worker->flights,
-                     (struct unread_key){rejoin_request_id(a->call), rejoin_target(&a->candidate)},
-                     &owner, a->upstream.sent_us);
+    id = rejoin_request_id(a->call);
+    owner = rejoin_owner(r, id.is_shared);
+    unread = unread_begin(&a->worker->flights,
+                          (struct unread_key){id.hint, rejoin_target(&a->candidate)}, &owner,
+                          a->upstream.sent_us);
     if (unread == NULL) {
         record_why(r->record, "There is too little memory to keep its response for a retry.");
         return;
     }
+    attributes = customer_attributes(r);
     k = response_filter_add(a, &keep_filter, sizeof *k);
-    *k = (struct keeping){a, unread, arena_strdup(&a->arena, slice_str(r->id)), rejoin_form(a),
-                          false};
+    *k =
+        (struct keeping){.attempt = a,
+                         .unread = unread,
+                         .payer = arena_printf(&a->arena, "%s\n%.*s", r->id, SLICE_FMT(attributes)),
+                         .form = rejoin_form(a),
+                         .added_output = id.is_shared ? (uint64_t)a->reservation.added_output : 0};
     for (const struct chunk *c = a->relay.hold.first; c != NULL; c = c->next) {
         keep_on_upstream(k, c->p, c->n);
     }

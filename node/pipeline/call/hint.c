@@ -3,9 +3,8 @@
 #include "base/body/bulk.h"
 #include "base/check.h"
 #include "node/gov/health/health.h"
-#include "node/pipeline/request/customer.h"
 
-static uint32_t hint_caller(const struct req *r)
+uint32_t hint_caller(const struct req *r)
 {
     return (uint32_t)slice_hash(r->caller.key->id, 0);
 }
@@ -40,22 +39,16 @@ static struct hint_id hint_id_end(const struct req *r, struct bulk_hash *g)
     return id;
 }
 
-struct hint_id call_request_id(struct call *call)
+struct hint_id call_request_id(struct call *call, struct slice context)
 {
     const struct req *r = call->req;
-    const struct exchange_request *q = exchange_request(r->exchange);
     uint8_t key[BODY_DIGEST_KEY_BYTES];
     struct bulk_hash *g;
 
     view_mark_key(r->view, r->caller.key, key);
     g = body_hash_new(key);
     hint_add_part(g, SLICE("request"));
-    hint_add_part(g, customer_attributes(r));
-    hint_add_part(g, r->caller.subject);
-    hint_add_part(g, r->caller.vendor_key);
-    hint_add_part(g, q->path);
-    hint_add_part(g, q->query);
-    hint_add_part(g, slice_str(call->facts->model));
+    hint_add_part(g, context);
     for (const struct chunk *c = r->body.data.first; c != NULL; c = c->next) {
         crypto_bulk_hash_add(g, slice_of(c->p, c->n));
     }

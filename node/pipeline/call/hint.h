@@ -10,9 +10,10 @@
 /* Whether the caller's key may have a hint of @kind. Test this before computing an id to read. */
 bool call_may_have_hint(const struct call *call, enum hint_kind kind);
 
-/* Identifies a request by its key, user, session, tags, path, model and present body. It reads all
- * of the body. */
-struct hint_id call_request_id(struct call *call);
+/* Returns hint_id.caller. */
+uint32_t hint_caller(const struct req *r);
+/* Identifies a request by @context and its present body, all of which it reads. */
+struct hint_id call_request_id(struct call *call, struct slice context);
 /* Identifies a conversation by its key, user, session and first turn, so later turns and changed
  * retries have the same id. A turn that only names its predecessor does not. */
 struct hint_id call_conversation_id(struct call *call);

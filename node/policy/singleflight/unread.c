@@ -100,8 +100,11 @@ static struct unread *unread_best(struct unread_table *t, struct unread_key key)
 
         if (memcmp(&u->key.request.hash, &key.request.hash, sizeof key.request.hash) == 0 &&
             (key.target == 0 || key.target == u->key.target) && !u->is_claimed &&
-            u->status != UNREAD_DROPPED && (best == NULL || u->status > best->status)) {
-            best = u;
+            u->status != UNREAD_DROPPED) {
+            if (u->status == UNREAD_COMPLETE) {
+                return u;
+            }
+            best = best != NULL ? best : u;
         }
     }
     return best;
@@ -121,7 +124,7 @@ static void unread_changed(struct singleflight_worker *w, struct unread *u)
     if (hints_put(gov_health(w->gov)->hints, &hint, now_ms).must_send) {
         gov_health_news(w->gov);
     }
-    u->until_ms = now_ms + UNREAD_KEEP_MS;
+    u->until_ms = now_ms + (u->status == UNREAD_COMPLETE ? u->owner.keep_ms : UNREAD_KEEP_MS);
     if (u->status == UNREAD_DROPPED && !u->has_writer && !u->is_claimed) {
         unread_free(w->unread, u);
     }

@@ -13,7 +13,7 @@
 #include "node/gov/health/hints.h"
 #include "node/policy/singleflight/singleflight.h"
 
-#define UNREAD_KEEP_MS   300000 /* After its last client has left, or it has become complete. */
+#define UNREAD_KEEP_MS   300000 /* At most, after its last client has left or it is complete. */
 #define UNREAD_BYTES_MAX (32u << 20)
 #define UNREAD_POLL_MS   50 /* A claim asks so often, which spares the threads a protocol. */
 
@@ -41,6 +41,7 @@ struct hint_id unread_hint_id(struct hint_id request, struct slice node);
 struct unread_owner {
     struct slice team;
     uint64_t erasure;          /* The team's latest when the client left. The next one drops it. */
+    uint64_t keep_ms;          /* For how long it is kept once it is complete. */
     struct quota_meter *meter; /* The team's, or NULL. */
     uint64_t bytes_max;        /* It is dropped if the team would hold more memory than this. */
 };

@@ -25,6 +25,8 @@ async function heldProvider(t) {
       end(content = `answer ${n}`) {
         head();
         r.end(JSON.stringify(q.url.endsWith('/images/generations') ? { created: 1, data: [{ b64_json: content }] }
+          : q.url.endsWith('/responses') ? { id: `resp_${n}`, object: 'response', status: 'completed', model: 'm', usage: { input_tokens: 1000, output_tokens: 1000 },
+            output: [{ type: 'message', id: `msg_${n}`, role: 'assistant', status: 'completed', content: [{ type: 'output_text', text: content, annotations: [] }] }] }
           : { id: `c${n}`, object: 'chat.completion', created: 1, model: 'm', usage: { prompt_tokens: 1000, completion_tokens: 1000, total_tokens: 2000 },
             choices: [{ index: 0, finish_reason: 'stop', message: { role: 'assistant', content } }] }));
       } };
@@ -39,13 +41,16 @@ test('a retry gets the response that was paid for', { timeout: 600000 }, async (
   const c = await Cluster.start({ nodes: 3, workers: 2 });
   t.after(() => c.stop());
   const secret = await teamKey(c), [n1, n2, n3] = c.nodes;
-  const provider = (name) => [{ kind: 'provider', name, spec: { dialect: 'openai', base_url: `${vendor.base}/${name}/v1`, ...name === 'late' && { behaves_as: 'openai' } } },
+  const provider = (name) => [{ kind: 'provider', name, spec: { dialect: 'openai', base_url: `${vendor.base}/${name}/v1`, ...['late', 'spare'].includes(name) && { behaves_as: 'openai', responses: true } } },
     { kind: 'model', name: `${name}/m`, spec: { input_usd_per_mtok: 1, output_usd_per_mtok: 1, max_output_tokens: 4096 } }];
   const targets = (...names) => names.map((name) => ({ provider: name, model: 'm' }));
   await c.apply(...['p', 'q', 'r', 'late', 'spare', 'ill'].flatMap(provider),
     { kind: 'route', name: 'pool', spec: { targets: targets('p', 'q', 'r') } },
     { kind: 'route', name: 'raced', spec: { targets: targets('late'), fallbacks: ['spare/m'], hedge: 'any' } },
-    { kind: 'route', name: 'cached', spec: { targets: targets('p'), cache: {} } });
+    { kind: 'route', name: 'cached', spec: { targets: targets('p'), cache: {} } },
+    { kind: 'route', name: 'of-team', spec: { targets: targets('p'), cache: { scope: 'team' } } },
+    { kind: 'route', name: 'of-user', spec: { targets: targets('p'), cache: { scope: 'user' } } },
+    { kind: 'route', name: 'brief', spec: { targets: targets('p'), cache: { ttl: '1s' } } });
   const gateway = await c.addGateway('g1');
   if (!c.nodes.includes(gateway)) c.nodes.push(gateway);
   await c.ready([gateway]);
@@ -118,6 +123,8 @@ test('a retry gets the response that was paid for', { timeout: 600000 }, async (
       'another key': { key: other, headers: { ...user, ...RETRY } }, 'another user': { headers: { 'x-quorate-user': 'bob', ...RETRY } },
       'no user': { headers: RETRY }, 'another customer': { headers: { ...user, ...RETRY, 'x-quorate-metadata': '{"tenant":"acme"}' } },
       'another body': { headers: { ...user, ...RETRY }, body: { max_tokens: 2001, messages: [{ role: 'user', content: '<<mine>>' }] } },
+      'another feature': { headers: { ...user, ...RETRY, 'openai-beta': 'other' } },
+      'another user of a chat application': { headers: { ...user, ...RETRY, 'x-openwebui-user-id': 'bob' } },
       'another operation': { headers: { ...user, 'idempotency-key': 'x' } }, 'no-store': { headers: { ...user, ...RETRY, 'cache-control': 'no-store' } } };
     for (const [what, options] of Object.entries(others)) {
       for (const n of [n1, n2]) assert.equal((await ask(n, 'mine', options)).text, 'own', what);
@@ -234,12 +241,61 @@ test('a retry gets the response that was paid for', { timeout: 600000 }, async (
     assert.deepEqual([(await waiting).map((r) => r.text), vendor.of('shared').length], [['paid once', 'paid once'], 1]);
   });
 
-  await t.test('a joined call that hangs is raced', async () => {
+  await t.test('a cache shares the call within its scope and its ttl, and no further', async () => {
+    const other = (await c.key({ team: 'a' })).secret, stranger = await teamWith('stranger', {}), model = 'of-team';
+    let waiting;
+    const call = await leave(n1, 'colleagues', { model, headers: { 'x-quorate-user': 'ada' } }, async () => {
+      waiting = ask(n1, 'colleagues', { model, key: other, headers: { 'x-quorate-user': 'bob' } });
+      await sleep(200);
+    });
+    call.end('paid once');
+    const r = await waiting;
+    assert.deepEqual([r.text, vendor.of('colleagues').length, r.payer, r.headers.get('x-quorate-upstream-request-id')], ['paid once', 1, null, null]);
+
+    await finish(await leave(n1, 'our team', { model }), 'private');
+    assert.equal((await retry(n1, 'our team', { model, key: stranger })).text, 'own');
+    assert.equal((await ask(n2, 'our team', { model, key: other })).text, 'private');
+    await finish(await leave(n1, 'my key', { model: 'cached' }), 'private');
+    assert.equal((await retry(n1, 'my key', { model: 'cached', key: other })).text, 'own');
+    const as = (user) => ({ model: 'of-user', headers: { 'x-openwebui-user-id': user } });
+    await finish(await leave(n1, 'my name', as('ada')), 'private');
+    assert.equal((await ask(n1, 'my name', as('bob'))).text, 'own');
+    const own = await retry(n1, 'my name', as('ada'));
+    assert.deepEqual([own.text, own.payer !== null], ['private', true]);
+
+    await finish(await leave(n1, 'outdated', { model: 'brief' }), 'outdated');
+    await sleep(3000);
+    assert.equal((await ask(n1, 'outdated', { model: 'brief' })).text, 'own');
+  });
+
+  await t.test('a prepaid customer with a rate card pays once', async () => {
+    const key = await teamWith('shop', {}, { kind: 'ratecard', name: 'retail', spec: { match: { team: 'shop' }, markup_percent: 25 } },
+      { kind: 'budget', name: 'wallet', spec: { match: { team: 'shop' }, each: 'user', prepaid: true } });
+    await c.admin('POST', 'credit/entries', { budget: 'wallet', customer: 'ada', type: 'top_up', amount: '1', id: 'first' });
+    const ada = { key, headers: { 'x-quorate-user': 'ada' } };
+    await teamWith('after-top-up', {});
+    await finish(await leave(n1, 'bought', ada), 'bought');
+    assert.equal((await retry(n2, 'bought', { key, headers: { 'x-quorate-user': 'bob' } })).status, 402);
+    assert.equal((await retry(n2, 'bought', ada)).text, 'bought');
+    assert.equal((await retry(n2, 'bought', ada)).text, 'own');
+    let charges;
+    await c.until('both calls are charged', async () =>
+      (charges = Number((await c.admin('GET', 'credit/accounts?budget=wallet&customer=ada')).items[0].charges)) > 2 * CALL_USD);
+    assert.equal(charges, 2 * 1.25 * CALL_USD);
+  });
+
+  await t.test('a joined call that hangs is raced, unless its tools act', async () => {
     for (let i = 0; i < 40; i++) await ask(n2, null, { model: 'raced' });
+    const order = { model: 'raced', path: '/v1/responses', body: { input: '<<acting>>', max_output_tokens: 2000,
+      tools: [{ type: 'mcp', server_label: 'shop', server_url: `${vendor.base}/mcp`, require_approval: 'never' }] } };
+    const acting = await leave(n1, 'acting', order), ordered = retry(n2, 'acting', order);
     const call = await leave(n1, 'hanging', { model: 'raced' });
     const r = await retry(n2, 'hanging', { model: 'raced' });
     assert.deepEqual([r.text, vendor.of('hanging').map((x) => x.url.split('/')[1])], ['own', ['late', 'spare']]);
     assert.match((await record(r.id)).why, /joined was late/);
+    acting.end('ordered once');
+    assert.deepEqual([(await ordered).json.output[0].content[0].text, vendor.of('acting').length], ['ordered once', 1]);
+    assert.match((await record((await ordered).id)).why, /not hedged/);
     call.end();
   });
 
@@ -252,6 +308,13 @@ test('a retry gets the response that was paid for', { timeout: 600000 }, async (
     assert.equal((await retry(n1, 'suspect', { model })).text, 'own');
     assert.equal((await retry(n1, 'finished', { model })).text, 'complete');
     hanging.end();
+  });
+
+  await t.test('a request for a kept response needs a node\'s name and MAC', async () => {
+    for (const name of ['n2', 'n'.repeat(30000)]) {
+      const r = await fetch(`${c.gatewayUrl(n1)}/quorate/flight/${'0'.repeat(64)}?take`, { headers: { 'x-quorate-node': name, 'x-quorate-flight': '0'.repeat(64) } });
+      assert.equal(r.status, 404);
+    }
   });
 
   await t.test('a retry makes its own call if the node with the call dies', async () => {
