@@ -1,6 +1,6 @@
 /* Hosts decorate the maker's name for a model, as in anthropic/claude-sonnet-4.5,
- * us.anthropic.claude-sonnet-4-5-20250929-v1:0 and claude-sonnet-4-5@20250929. Without the path, the
- * region, the maker and the host's revision, a stem and perhaps a date remain. */
+ * us.anthropic.claude-sonnet-4-5-20250929-v1:0 and claude-sonnet-4-5@20250929. Without the path,
+ * the region, the maker and the host's revision, a stem and perhaps a date remain. */
 #include "node/llm/profile/same_model.h"
 
 #include <ctype.h>

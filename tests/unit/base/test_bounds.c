@@ -1,4 +1,4 @@
-/* The sanitizers know the bounds of slices and buffers, although the memory behind them is valid. */
+/* The sanitizers know the bounds of slices and buffers, even where valid memory follows. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

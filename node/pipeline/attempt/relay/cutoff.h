@@ -6,8 +6,8 @@
  *   text                       the response ends at its limit
  *
  * Unless the gateway repeats the call, a hint gives the larger limit to the conversation's next
- * request. A response that stays cut off says why (cutoff_note.h). A JSON response is kept while its repeat runs,
- * already checked by the guardrails, and is served if that fails.
+ * request. A response that stays cut off says why (cutoff_note.h). A JSON response is kept while
+ * its repeat runs, already checked by the guardrails, and is served if that fails.
  * Thread: worker. */
 #ifndef NODE_PIPELINE_ATTEMPT_RELAY_CUTOFF_H_
 #define NODE_PIPELINE_ATTEMPT_RELAY_CUTOFF_H_
