@@ -97,6 +97,7 @@ describe('long answers for a coding agent', { skip: agentsMissing, concurrency: 
     for (const { error, printed } of results) assert.ok(!error && printed.includes(ANSWER), `${summary}\n${printed}`);
     assert.deepEqual([jobs.length, jobs.filter((job) => job.isCut).length], [calls, cuts], summary);
     assert.ok(ratio <= most && vendor.bill(name) <= limit / 2, summary);
+    assert.deepEqual((await cluster.admin('GET', `incidents?all=true&provider=${name}`)).items, []);
   }
 
   for (const [title, cell] of Object.entries(CELLS)) {

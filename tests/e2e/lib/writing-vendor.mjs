@@ -11,22 +11,26 @@ import { refusesList } from './provider.mjs';
 import { data, event } from './vendors/apis/wire.mjs';
 
 export const PRICES = { input: 8, output: 40 }; // USD for a million tokens.
-const OUTPUT_MAX = 128000, TOKENS_PER_PIECE = 500;
+const OUTPUT_MAX = 128000, TOKENS_PER_PIECE = 500, REAL_PACE_MAX = 1000;
 const PATHS = Object.entries({ chat: /\/chat\/completions$/, responses: /\/responses$/, messages: /\/messages$/, gemini: /enerateContent$/ });
 
 // The vendor finds this in a prompt.
 export const promptFor = (plan) => `PLAN ${Buffer.from(JSON.stringify(plan)).toString('hex')}`;
 const planIn = (text) => JSON.parse(Buffer.from(/PLAN ([0-9a-f]+)/.exec(text)?.[1] ?? '7b7d', 'hex'));
 
-const piecesOf = (word, tokens) => Array.from({ length: Math.ceil(tokens / TOKENS_PER_PIECE) }, (_, i) => `${word} ${i}. `);
+// A few bytes stand for many tokens, except at a real pace, where that would be a trickle.
+function piecesOf(word, tokens, pace = Infinity) {
+  const [size, filler] = pace < REAL_PACE_MAX ? [50, 'abc '.repeat(47)] : [TOKENS_PER_PIECE, ''];
+  return Array.from({ length: Math.ceil(tokens / size) }, (_, i) => `${word} ${i}. ${filler}`);
+}
 
 function turnOf(plan, limit) {
-  const { thinks = 0, writes = 5, text = 'The end.', calls = [] } = plan;
+  const { thinks = 0, writes = 5, text = 'The end.', calls = [], pace } = plan;
   const reasoning = Math.min(thinks, limit), output = Math.min(writes, limit - reasoning), isCut = reasoning + output < thinks + writes;
   const written = calls.map(({ name, input }, i) => ({ name, input, json: JSON.stringify(input), isCut: isCut && i === calls.length - 1 }));
   if (written.at(-1)?.isCut) Object.assign(written.at(-1), { input: {}, json: written.at(-1).json.slice(0, -3) });
-  return { reasoning, output, isCut, thoughts: piecesOf('Thought', reasoning), calls: output > 0 ? written : [],
-    texts: calls.length > 0 || output === 0 ? [] : [...piecesOf('Part', output), ...isCut ? [] : [text]] };
+  return { reasoning, output, isCut, thoughts: piecesOf('Thought', reasoning, pace), calls: output > 0 ? written : [],
+    texts: calls.length > 0 || output === 0 ? [] : [...piecesOf('Part', output, pace), ...isCut ? [] : [text]] };
 }
 
 // Each returns the whole response, and the events of its stream.
