@@ -144,7 +144,7 @@ static void cutoff_repeat_stream(struct attempt *a)
     cutoff_repeat(a);
 }
 
-/* The agent drops what it has received, so its retry pays for that again. */
+/* The agent's retry generates all of it again. */
 static void cutoff_invite(struct attempt *a)
 {
     struct record *rec = a->req->record;
