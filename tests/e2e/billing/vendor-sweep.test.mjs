@@ -127,7 +127,12 @@ describe('every priced model under hard budgets of 1,000 and 2 USD', { skip: lis
     await simulator.idle();
     // The requests for one model follow each other, so its bills are in the same order.
     const bills = Map.groupBy(simulator.log.filter((entry) => !entry.refusal), (entry) => `${entry.vendor} ${entry.region} ${entry.requested}`);
-    for (const o of outcomes) if (!o.error) o.bill = bills.get(`${o.model.vendor} ${o.model.region} ${o.model.name}`)?.shift();
+    for (const o of outcomes.filter(({ error }) => !error)) {
+      const entries = bills.get(`${o.model.vendor} ${o.model.region} ${o.model.name}`) ?? [];
+      o.bill = entries.shift();
+      // The request without a limit is the model's last. If the gateway's limit has cut it off, it was repeated.
+      if (!o.limit && entries.length > 0) o.bill = { ...o.bill, usd: o.bill.usd + entries.shift().usd };
+    }
 
     // Each model also gets one request with the SDKs' defaults, under a cap like that of the README. It costs all that it may.
     const first = simulator.log.length;
