@@ -329,7 +329,8 @@ enum step_result attempt_start(struct call *call, struct candidate c)
         record_retry(r->record, r->arena, call->last_error.code, loop_now_us(r->worker->loop));
         call_note_failover(call);
         record_why(r->record, "Then tried %.*s/%.*s%.*s (%s).", SLICE_FMT(c.provider->name),
-                   SLICE_FMT(c.model), SLICE_FMT(route_variant_of(&c)), c.why);
+                   SLICE_FMT(c.model), SLICE_FMT(route_variant_of(&c)),
+                   c.why != NULL ? c.why : "again");
         r->log.route_targets = r->log.share = SLICE("");
         r->log.priority = 0;
     }

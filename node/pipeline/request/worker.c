@@ -50,9 +50,6 @@ void req_worker_deinit(struct req_worker *w)
 {
     ASSERT(w->n_open == 0);
     timer_stop(&w->trim_timer);
-    if (timer_is_running(&w->flights.sweep)) {
-        timer_stop(&w->flights.sweep);
-    }
     for (size_t i = 0; i < DIALECT_N_; i++) {
         while (w->scans[i].n > 0) {
             chat_scan_free(req_spares_take(&w->scans[i]));
@@ -77,6 +74,9 @@ void req_worker_check_idle(struct req_worker *w)
     }
     if (cb != NULL && w->n_open == 0 && w->n_drains == 0 && w->n_background == 0) {
         w->idle_cb = NULL;
+        if (timer_is_running(&w->flights.sweep)) { /* It uses the parts that are now closed. */
+            timer_stop(&w->flights.sweep);
+        }
         records_out_flush(&w->rows);
         cb(w->idle_arg);
     }

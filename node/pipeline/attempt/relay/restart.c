@@ -71,6 +71,7 @@ void restart_begin(struct attempt *a)
     chunkq_deinit(&a->relay.last);
     r->responded = false;
     r->head_sent = true;
+    r->log.sent_us = a->upstream.first_us; /* The time since then was the provider's too. */
     /* A customer pays for the response that takes its place. */
     a->delivery.text_bytes = 0;
     a->delivery.has_media = false;
