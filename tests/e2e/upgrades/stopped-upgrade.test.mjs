@@ -125,7 +125,7 @@ test('a lost server keeps the level down until it is removed, and a lost gateway
   await w.isUpgrading(c.nodes[0]);
   await c.until('the log names it', async () => /cluster remove.*"member":"n3"/.test(c.log('n1')));
   succeeded(await c.ctl('cluster', 'remove', lost.name));
-  await c.until('the gateway is removed', async () => (await c.admin('GET', 'cluster')).members.length === 2);
+  await c.until('the gateway is removed', async () => (await c.admin('GET', 'cluster')).gateways.length === 0);
   await c.until('the hold ends', async () => (await c.finalize()).code === 0);
   await hasRisen(c);
   await w.serve(c.nodes);
