@@ -28,7 +28,8 @@ test('an upgrade can be rolled back until it is finalized', { timeout: 540000 },
     { kind: 'budget', name: 'calls', spec: { match: { team: 'a', model: 'sim/echo' }, each: 'user', unit: 'requests', limit: 1000, window: { every: 'once' } } },
     { kind: 'limit', name: 'daily', spec: { match: { team: 'a' }, requests_per_day: 100000 } });
   await addCuttingProvider(t, c);
-  await c.apply({ kind: 'budget', name: 'cuts', spec: { match: { provider: 'cutting' }, unit: 'usd', limit: 1000, window: { every: 'once' } } });
+  await c.apply({ kind: 'budget', name: 'cuts', spec: { match: { provider: 'cutting' }, unit: 'usd', limit: 1000, window: { every: 'once' },
+    clamp: false } }); // The provider ignores a lowered limit, from which nodes would learn a margin.
   const { secret } = await c.key({ team: 'a', can: ['read', 'prompts'] });
   const outsider = (await c.key({ name: 'outsider' })).secret;
 
