@@ -76,7 +76,7 @@ struct attempt_sizing {
     struct survey_waiter waiter;
     bool has_waited;
     uint64_t began_ms; /* Its waits for budgets at earlier targets count too. */
-    bool is_watching; /* Its last survey left watches, and none has woken it yet. */
+    bool is_watching;  /* Its last survey left watches, and none has woken it yet. */
     struct timer timer;
 
     unsigned refusals;

@@ -6,8 +6,8 @@
 /* Above this part of a budget, the prompt's count is remembered for a later turn. */
 #define SIZING_NOTABLE 1024
 /* Below this part, it is a trifle: over a thousand would have to hang to fill a stake. */
-#define SIZING_TRIFLE       16384
-#define SIZING_LARGER_PART  4 /* A repeat is worth it if it gets this part more. */
+#define SIZING_TRIFLE      16384
+#define SIZING_LARGER_PART 4 /* A repeat is worth it if it gets this part more. */
 
 /* Whether the request is above the part @n of what @b has room for. */
 static bool sizing_is_above(const struct attempt *a, const struct view_budget *b, int64_t n)
