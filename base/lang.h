@@ -12,10 +12,10 @@
 #define countof(array) (sizeof(array) / sizeof((array)[0]))
 #endif
 
-/* Marks a member that points to @count items. The sanitizers then check each index, and
- * _FORTIFY_SOURCE each copy. So raise @count before you touch the new items. Clang wants @count to
- * be declared first. */
-#if __GNUC__ < 16 /* Clang says 4. */
+/* Marks a member that points to @count items. The sanitizers then check each index, so raise @count
+ * before you touch the new items. A release does without it, because it keeps small functions from
+ * being inlined. Clang, which says that it is GCC 4, wants @count to be declared first. */
+#if __GNUC__ < 16 || defined(_FORTIFY_SOURCE)
 #define COUNTED_BY(count)
 #else
 #define COUNTED_BY(count) __attribute__((counted_by(count)))
