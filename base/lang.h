@@ -13,8 +13,8 @@
 #endif
 
 /* Marks a member that points to @count items. The sanitizers then check each index, so raise @count
- * before you touch the new items. A release does without it, because it keeps small functions from
- * being inlined. Clang, which says that it is GCC 4, wants @count to be declared first. */
+ * before you touch the new items. A release does without it, because each short copy would be a
+ * checked call. Clang, which says that it is GCC 4, wants @count to be declared first. */
 #if __GNUC__ < 16 || defined(_FORTIFY_SOURCE)
 #define COUNTED_BY(count)
 #else

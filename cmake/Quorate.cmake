@@ -68,6 +68,8 @@ elseif(Q_MODE STREQUAL "release")
     set(Q_OPTIMIZE -O2 CACHE STRING "optimisation of the release build")
     set(Q_FLAGS ${Q_OPTIMIZE} ${Q_DEBUG_INFO} -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3
                 -fstack-protector-strong -fstack-clash-protection -fno-plt -fno-semantic-interposition)
+    # Level 3 makes each memcpy() look larger at first, so that slice_put() would no longer be inlined.
+    list(APPEND Q_FLAGS $<$<C_COMPILER_ID:GNU>:--param=max-inline-insns-single=140>)
     set(Q_LINK_FLAGS -Wl,-z,relro -Wl,-z,now -Wl,-z,noexecstack -Wl,--as-needed)
     if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
         list(APPEND Q_FLAGS -fcf-protection)
