@@ -2,7 +2,7 @@
 import assert from 'node:assert';
 import http from 'node:http';
 import test from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import Anthropic from '@anthropic-ai/sdk';
 import OpenAI from 'openai';
 import { listen, teamKey } from '../lib/chat.mjs';
@@ -34,16 +34,22 @@ for (const [name, pauseMs] of [['all at once', 0], ['one after another', 200]]) 
       { kind: 'budget', name: 'a', spec: { match: { team: 'a' }, unit: 'usd', limit: 20, window: 'month' } });
     await keyIsKnown(c, (await c.key({ team: 'a' })).secret);
 
-    const answers = await Promise.all(Array.from({ length: REQUESTS }, async (_, i) => {
+    async function ask(i) {
       let tries = 0;
       // A load balancer: two of three retries reach another node.
       const balanced = (url, init) => fetch(c.gatewayUrl(c.nodes[(i + tries++ * Math.floor(i / 3)) % 3]) + new URL(url).pathname, init);
       const options = { apiKey, timeout: 5000, fetch: balanced }, base = c.gatewayUrl(c.nodes[0]);
       const body = { model: 'chat', max_tokens: 2000, messages: [{ role: 'user', content: `question ${i}` }] };
-      await sleep(i * pauseMs);
       return i % 2 === 0 ? (await new OpenAI({ ...options, baseURL: `${base}/v1` }).chat.completions.create(body)).choices[0].message.content
         : (await new Anthropic({ ...options, baseURL: base }).messages.create(body)).content[0].text;
-    }));
+    }
+    // A client's timeout runs while the others start, so each sends its request before the next begins.
+    const asking = [];
+    for (let i = 0; i < REQUESTS; i++) {
+      asking.push(ask(i).catch((error) => error.message));
+      await (pauseMs > 0 ? sleep(pauseMs) : nextTurn());
+    }
+    const answers = await Promise.all(asking);
     const probes = asked.filter((question) => question === 'a probe').length;
     t.diagnostic(`${asked.length} calls, of which ${probes} were probes`);
     assert.deepEqual(answers, answers.map((_, i) => `answer to question ${i}`));
