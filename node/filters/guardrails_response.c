@@ -8,6 +8,7 @@
 #include "node/filters/guardrails.h"
 #include "node/filters/guardrails_i.h"
 #include "node/gov/view/view_guards.h"
+#include "node/pipeline/attempt/relay/restart.h"
 #include "node/pipeline/request/offload/borrow.h"
 #include "node/policy/guardrails/placeholder.h"
 
@@ -92,12 +93,24 @@ static const struct response_error *guard_inspected(struct guard_response *g, in
     return guard_stop(g, rv);
 }
 
+/* A block at a budget's output limit waits for the usage, so that the call can be repeated. */
+static const struct response_error *guard_delay_block(struct guard_response *g,
+                                                      struct chunkq *events, bool end)
+{
+    chunkq_deinit(events);
+    return end || !restart_holds_end(g->attempt) ? g->attempt->relay.block : NULL;
+}
+
 static const struct response_error *guard_on_events(void *state, struct chunkq *events, bool end)
 {
     struct guard_response *g = state;
+    const struct response_error *e;
     struct chunkq copy;
     int rv;
 
+    if (g->attempt->relay.block != NULL) {
+        return guard_delay_block(g, events, end);
+    }
     if (g->flow == NULL) {
         return NULL;
     }
@@ -108,7 +121,8 @@ static const struct response_error *guard_on_events(void *state, struct chunkq *
     }
     rv = guard_inspector_feed(g->flow, g->only_logs ? &copy : events, end);
     chunkq_deinit(&copy);
-    return guard_inspected(g, rv, end);
+    e = guard_inspected(g, rv, end);
+    return g->attempt->relay.block != NULL ? guard_delay_block(g, events, end) : e;
 }
 
 static const struct response_error *guard_on_document(void *state, struct body_document *doc)

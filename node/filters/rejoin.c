@@ -16,6 +16,7 @@
 #include "node/filters/filters.h"
 #include "node/filters/rejoin_i.h"
 #include "node/pipeline/attempt/money/rate_limit.h"
+#include "node/pipeline/attempt/relay/cutoff.h"
 #include "node/pipeline/attempt/upstream/target_health.h"
 #include "node/pipeline/call/hint.h"
 #include "node/pipeline/request/customer.h"
@@ -118,7 +119,11 @@ static void rejoin_on_done(struct unread_wait *w, struct buf response)
 
     j->response = response;
     j->attempt->race.joined_us = 0;
-    if (w->is_joined && response.n == 0) {
+    if (call_generates_text(j->attempt->call) && slice_ends(buf_slice(&response), REJOIN_CUT_OFF)) {
+        buf_deinit(&j->response);
+        j->response = (struct buf){};
+        cutoff_follow_unread(j->attempt);
+    } else if (w->is_joined && response.n == 0) {
         record_why(j->req->record, "It joined the call that its client had left, in vain.");
     }
     attempt_resume(j->attempt, STEP_AGAIN);

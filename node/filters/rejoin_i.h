@@ -7,12 +7,16 @@
  *     the account of the credential
  *     the form of the response, from rejoin_form()
  *     the status
- *     NAME:VALUE for each header, and then an empty line */
+ *     NAME:VALUE for each header, and then an empty line
+ *
+ * REJOIN_CUT_OFF follows a generated text that a budget's limit has cut off. */
 #ifndef NODE_FILTERS_REJOIN_I_H_
 #define NODE_FILTERS_REJOIN_I_H_
 
 #include "node/pipeline/attempt/attempt.h"
 #include "node/policy/singleflight/unread.h"
+
+#define REJOIN_CUT_OFF SLICE("\ncut off")
 
 /* Whether the request uses its route's cache in the usual way. */
 bool rejoin_is_cached(const struct req *r);

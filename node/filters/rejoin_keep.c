@@ -3,6 +3,7 @@
 #include "node/filters/rejoin_i.h"
 #include "node/llm/translate/embed.h"
 #include "node/pipeline/attempt/money/closing.h"
+#include "node/pipeline/attempt/relay/cutoff_note.h"
 #include "node/pipeline/call/hint.h"
 #include "node/pipeline/request/body_memory.h"
 #include "node/pipeline/request/customer.h"
@@ -123,18 +124,21 @@ static void keep_on_upstream(void *state, const char *p, size_t n)
     keep_add(k, slice_of(p, n));
 }
 
-/* A response that our own limit has cut off is worth less than another call. */
+/* A response that our own limit has cut off is worth less than another call. A retry learns
+ * of that from the response itself, which no hint can be sure to overtake. */
 static void keep_on_complete(void *state)
 {
     struct keeping *k = state;
     const struct attempt *a = k->attempt;
     const struct chat_usage *u = chat_answer_usage(a->relay.parser);
-    const uint64_t tokens = u->known ? u->output_tokens : UINT64_MAX;
+    const bool is_cut = a->admission.lowered_for != NULL && cutoff_note_is_due(a);
 
+    if (is_cut) {
+        keep_add(k, REJOIN_CUT_OFF);
+    }
     keep_finish(k, k->has_head && !verdict_is_failure(&a->upstream.verdict) &&
                        chat_answer_error(a->relay.parser).n == 0 &&
-                       !clamp_has_cut(&a->admission, tokens) &&
-                       (k->added_output == 0 || u->output_tokens < k->added_output));
+                       (is_cut || k->added_output == 0 || u->output_tokens < k->added_output));
 }
 
 static bool keep_on_client_gone(void *state)

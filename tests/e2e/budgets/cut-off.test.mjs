@@ -18,7 +18,8 @@ after(() => cluster.stop());
 await allFeatures(cluster);
 
 // A plan's `repeat` changes it for every call but the first.
-vendor.plan = (text, entry, plan) => ({ ...plan, ...vendor.log.some((e) => e.account === entry.account && e.id === plan.id && e !== entry) && plan.repeat });
+vendor.plan = (text, entry, plan) => ({ ...plan, ...text.includes('BRIEFLY') && { writes: 5 },
+  ...vendor.log.some((e) => e.account === entry.account && e.id === plan.id && e !== entry) && plan.repeat });
 
 const near = (got, wanted) => assert.ok(Math.abs(Number(got) - wanted) < 1e-6, `${got} is not ${wanted}`);
 
@@ -33,8 +34,8 @@ async function team(api, { speaks = api, limit = 5, route = {}, spec = {}, more 
   const calls = () => vendor.log.filter((entry) => entry.account === name && entry.id !== undefined);
   const ask = (plan, { node = cluster.nodes[jobs++ % 3], ...options } = {}) =>
     askWithSdk(api, { url: cluster.gatewayUrl(node), key, model: name, prompt: promptFor({ id: 1, ...plan }), ...options });
-  const send = (plan, headers, body) => post(cluster.nodes[0].gateway, '/v1/chat/completions', { authorization: `Bearer ${key}`, ...headers },
-    { model: name, messages: [{ role: 'user', content: promptFor({ id: 1, ...plan }) }], ...body });
+  const send = (plan, headers, body, { node = cluster.nodes[0], signal } = {}) => post(node.gateway, '/v1/chat/completions', { authorization: `Bearer ${key}`, ...headers },
+    { model: name, messages: [{ role: 'user', content: promptFor({ id: 1, ...plan }) }], ...body }, { signal });
   const records = (n = 1) => cluster.until('the requests are recorded', async () => {
     const { items } = await cluster.admin('POST', 'query', { from: 'requests', filter: `team=${name} not name=*`, sort: 'start' });
     return items.length >= n && items;
@@ -79,8 +80,7 @@ for (const [i, api] of APIS.entries()) {
     await t.ask({ id: 2 }, { node: b });
     await t.ask({ writes: LONG }, { node: b, limit: 100 });
     assert.equal((await t.ask({ writes: LONG }, { stream: true, node: c })).finish, 'stop');
-    assert.equal((await t.ask({ writes: LONG }, { stream: true, node: c })).finish, 'length', 'only one request gets it');
-    assert.deepEqual(t.calls().map((call) => call.limit > LONG), [false, false, false, true, false]);
+    assert.deepEqual(t.calls().map((call) => call.limit > LONG), [false, false, false, true]);
   });
 
   test(`${api}: the client's own limit is no cut of the gateway's, and records have each finish reason`, async () => {
@@ -190,6 +190,102 @@ test('guardrails check the kept response and its repeat, and only the whole one 
   const again = await t.send({ writes: LONG });
   assert.deepEqual([again.headers['x-quorate-cache'], again.text], ['hit', whole.text]);
   assert.equal((await t.send({ id: 2, writes: LONG, repeat: { status: 400 } })).headers['x-quorate-cache'], 'miss');
+});
+
+// The first message names the conversation.
+const turn = (first, later) => ({ messages: [{ role: 'user', content: promptFor({ id: 1, ...first }) }, { role: 'assistant', content: 'Yes.' }, { role: 'user', content: later }] });
+
+test('after a repeat, a conversation has the larger limit for as long as its responses are long', async () => {
+  const t = await team('chat'), plan = { writes: LONG };
+  for (const [i, later] of ['More.', 'More.', 'More.', 'BRIEFLY', 'BRIEFLY'].entries()) {
+    assert.match((await t.send(plan, {}, turn(plan, later))).text, /The end/);
+    await t.records(i + 1);
+  }
+  assert.deepEqual(t.calls().map((call) => call.limit > LONG), [false, true, true, true, true, false]);
+});
+
+// Sums up the team's records, with those of late costs, once they have the vendor's bill.
+const billed = (t) => cluster.until('the late cost is recorded', async () => {
+  const { items } = await cluster.admin('POST', 'query', { from: 'requests', filter: `team=${t.name} not name=internal` });
+  const sum = (list, field) => list.reduce((n, item) => n + Number(item[field] ?? 0), 0);
+  return sum(items, 'cost_usd') > sum(t.calls(), 'usd') - 1e-6 && { cutOff: sum(items, 'cut_off'), twice: sum(items, 'paid_twice_usd') };
+});
+
+// The client leaves once the vendor has that many calls.
+async function leave(t, plan, calls) {
+  const gone = new AbortController(), sent = t.send(plan, {}, {}, { signal: gone.signal });
+  await cluster.until('the vendor has the call', async () => t.calls().length === calls);
+  gone.abort();
+  await sent;
+  await t.records();
+}
+
+for (const [what, route] of [['', {}], [' on a cached route', { cache: { ttl: '1h' } }]]) {
+  test(`a retry${what} that has joined a call that is then cut off gets the larger limit`, async () => {
+    const t = await team('chat', { route }), plan = { writes: LONG, waitMs: 4000, repeat: { waitMs: 0 } };
+    await leave(t, plan, 1);
+    assert.match((await t.send(plan, { 'x-stainless-retry-count': '1' }, {}, { node: cluster.nodes[1] })).text, /The end/);
+    assert.deepEqual(t.calls().map((call) => call.isCut), [true, false]);
+    const { cutOff, twice } = await billed(t);
+    assert.equal(cutOff, 1);
+    near(twice, t.calls()[0].usd);
+  });
+}
+
+test('a call that is cut off after its client has left gives the next request the larger limit', async () => {
+  const t = await team('chat'), plan = { writes: LONG, waitMs: 2000, repeat: { waitMs: 0 } };
+  await leave(t, plan, 1);
+  await billed(t);
+  assert.equal((await t.ask(plan)).finish, 'stop');
+  assert.deepEqual(t.calls().map((call) => call.isCut), [true, false]);
+});
+
+test('the first call was paid twice even if the client leaves during the repeat', async () => {
+  const t = await team('chat');
+  await leave(t, { writes: LONG, repeat: { waitMs: 2000 } }, 2);
+  near((await billed(t)).twice, t.calls()[0].usd);
+});
+
+const guarded = (check) => (name) => [{ kind: 'guardrail', name, spec: { match: { team: name }, on: ['output'], checks: [check] } }];
+const WHOLE = guarded({ type: 'regex', allow: ['The end'] });
+
+test('a response that a guardrail blocks because it is cut off is repeated, paid once, and never served', async () => {
+  const t = await team('chat', { more: (name) => [...WHOLE(name), { kind: 'ratecard', name, spec: { match: { team: name }, markup_percent: 10 } }] });
+  assert.equal((await t.ask({ writes: LONG })).finish, 'stop');
+  const [record] = await t.records();
+  assert.deepEqual([record.repeated, record.cut_off, record.code], [true, undefined, '']);
+  near(record.charged_usd, 1.1 * t.calls()[1].usd);
+  near(record.paid_twice_usd, t.calls()[0].usd);
+  const { status, text } = await t.send({ id: 2, writes: LONG, repeat: { status: 400 } });
+  assert.deepEqual([status, text.includes('Part 0'), (await t.records(2))[1].cut_off], [400, false, true]);
+});
+
+for (const api of APIS) {
+  test(`${api}: a stream that a guardrail blocks because it is cut off is counted, and the next request is whole`, async () => {
+    const t = await team(api, { more: WHOLE }), ask = () => t.ask({ writes: LONG, pace: 20000 }, { stream: true });
+    assert.notEqual((await ask()).finish, 'stop');
+    assert.equal((await billed(t)).cutOff, 1);
+    assert.equal((await ask()).finish, 'stop');
+  });
+}
+
+for (const api of ['chat', 'messages', 'gemini']) {
+  test(`${api}: a stream whose reasoning has left no room for the JSON that a guardrail wants is repeated`, async () => {
+    const t = await team(api, { more: guarded({ type: 'json_schema', schema: { type: 'object' } }) });
+    const got = await t.ask({ thinks: LONG, pace: 40000, repeat: { calls: [CALL] } }, { stream: true });
+    assert.deepEqual([got.finish, t.calls().map((call) => call.isCut)], ['stop', [true, false]], (await t.records())[0].why);
+  });
+}
+
+test('a stream whose repeat is refused counts as cut off, and the next request gets the larger limit', async () => {
+  const t = await team('chat', { more: (name) => [{ kind: 'limit', name, spec: { match: { team: name }, requests_per_minute: 1 } }] });
+  const ask = () => t.ask({ thinks: LONG }, { stream: true, node: cluster.nodes[0] });
+  await ask();
+  assert.deepEqual([(await t.records())[0].cut_off, t.calls().length], [true, 1]);
+  await cluster.apply({ kind: 'limit', name: t.name, spec: { match: { team: t.name }, requests_per_minute: 1000 } });
+  await cluster.caughtUp();
+  assert.equal((await ask()).finish, 'stop');
+  assert.deepEqual(t.calls().map((call) => call.isCut), [true, false]);
 });
 
 test("a team's own maximum is reported, and not repaired", async () => {

@@ -11,6 +11,7 @@
 #include "node/pipeline/call/hint.h"
 #include "node/pipeline/request/agent.h"
 #include "node/pipeline/request/declared.h"
+#include "node/pipeline/request/record/held_row.h"
 
 /* A JSON response whose repeat is under way. */
 struct cutoff_kept {
@@ -28,6 +29,7 @@ struct cutoff {
     uint64_t hint;        /* The limit that has cut off the conversation's last turn, or 0. */
     struct hint_id id;    /* Of that hint. */
     int64_t least_output; /* Of the repeat; 0 if there is none. */
+    bool follows_unread;
     struct cutoff_kept *kept;
 };
 
@@ -60,6 +62,11 @@ static void cutoff_take_hint(struct attempt *a)
     }
 }
 
+static bool cutoff_has_cause(const struct cutoff *c)
+{
+    return c != nullptr && (c->hint != 0 || c->least_output != 0);
+}
+
 static enum step_result cutoff_size(struct attempt *a)
 {
     const struct cutoff *c;
@@ -68,12 +75,13 @@ static enum step_result cutoff_size(struct attempt *a)
         return STEP_NEXT;
     }
     c = a->req->filters != nullptr ? filter_state(a->req, &cutoff_filter) : nullptr;
-    if (c == nullptr && call_may_have_hint(a->call, HINT_CUT_OFF) && call_generates_text(a->call)) {
+    if (!cutoff_has_cause(c) && call_may_have_hint(a->call, HINT_CUT_OFF) &&
+        call_generates_text(a->call)) {
         cutoff_take_hint(a);
         c = filter_state(a->req, &cutoff_filter);
     }
     if (c != nullptr) {
-        a->admission.takes_all = c->hint != 0 || c->least_output != 0;
+        a->admission.takes_all = cutoff_has_cause(c) || c->follows_unread;
         a->admission.least_output = c->least_output;
         a->relay.hold_document = a->relay.hold_document || c->kept != nullptr;
     }
@@ -82,9 +90,85 @@ static enum step_result cutoff_size(struct attempt *a)
 
 const struct attempt_step cutoff_step = {"cutoff", .run = cutoff_size};
 
-static void cutoff_leave_hint(struct call *call, uint64_t limit)
+/* The hint may still be on its way from that call's node. */
+void cutoff_follow_unread(struct attempt *a)
 {
-    hint_set(call->req->worker, HINT_CUT_OFF, call_conversation_id(call), limit, HINT_TTL_MS_MAX);
+    cutoff_of(a->req)->follows_unread = true;
+    a->admission.takes_all = true;
+    record_why(a->req->record, "The call that its client had left was cut off.");
+}
+
+static void cutoff_leave_hint(const struct attempt *a, struct hint_id id, uint64_t limit)
+{
+    hint_set(a->worker, HINT_CUT_OFF, id, limit, HINT_TTL_MS_MAX);
+}
+
+/* The usual limit falls as the budget is spent, so a response that comes near it counts too. */
+static bool cutoff_still_needs(uint64_t hint, uint64_t output_tokens)
+{
+    return hint != 0 && output_tokens >= hint - hint / 4;
+}
+
+/* --- a call that is only read for its usage --- */
+
+struct cutoff_watch {
+    struct attempt *attempt;
+    struct hint_id id;
+    uint64_t hint;    /* The one that its request has taken, or 0. */
+    bool can_grow;    /* The budgets could pay for more. */
+    bool was_stopped; /* Its client wanted no more of it, so nothing is lost. */
+    bool is_cut;
+};
+
+static void cutoff_on_watched(void *state)
+{
+    struct cutoff_watch *w = state;
+    const struct attempt *a = w->attempt;
+
+    w->is_cut = a->admission.lowered_for != nullptr && cutoff_note_is_due(a);
+    if (w->is_cut && w->can_grow) {
+        cutoff_leave_hint(a, w->id, (uint64_t)a->admission.facts.output);
+    } else if (cutoff_still_needs(w->hint, chat_answer_usage(a->relay.parser)->output_tokens)) {
+        cutoff_leave_hint(a, w->id, w->hint);
+    }
+}
+
+/* No retry gets such a response, so each pays for it again. */
+static void cutoff_end_watch(void *state)
+{
+    const struct cutoff_watch *w = state;
+    struct req_late_cost *late = &w->attempt->late;
+    struct buf old = late->row;
+    struct row row;
+
+    if (!w->is_cut || w->was_stopped) {
+        return;
+    }
+    late->cost.is_twice = late->cost.is_twice || !w->attempt->stream;
+    if (late->req != nullptr) {
+        late->req->record->marks |= MARK_CUT_OFF;
+    } else if (held_row_decode(&old, &row)) {
+        row.marks |= MARK_CUT_OFF;
+        held_row_init(&late->row, &row);
+        buf_deinit(&old);
+    }
+}
+
+static void cutoff_watch(struct attempt *a, const struct cutoff *c)
+{
+    static const struct response_filter filter = {.on_complete = cutoff_on_watched,
+                                                  .end = cutoff_end_watch};
+    const uint64_t hint = c != nullptr ? c->hint : 0;
+
+    if (a->reservation.open != nullptr && (a->admission.lowered_for != nullptr || hint != 0) &&
+        response_filter_state(a, &filter) == nullptr) {
+        *(struct cutoff_watch *)response_filter_add(a, &filter, sizeof(struct cutoff_watch)) =
+            (struct cutoff_watch){.attempt = a,
+                                  .id = call_conversation_id(a->call),
+                                  .hint = hint,
+                                  .can_grow = sizing_larger_output(a) > 0,
+                                  .was_stopped = a->stream && a->req->record->client_left};
+    }
 }
 
 /* --- the end of a response --- */
@@ -158,29 +242,45 @@ static void cutoff_invite(struct attempt *a)
     attempt_done(a, CHARGE_NOTHING, ATTEMPT_CUT);
 }
 
-static void cutoff_accept(struct attempt *a, int64_t larger)
+/* Returns sizing_larger_output(), and leaves the hint if there is one. */
+static int64_t cutoff_look_ahead(struct attempt *a)
 {
-    a->req->record->marks |= MARK_CUT_OFF;
+    const int64_t larger = sizing_larger_output(a);
+
     if (larger > 0) {
-        cutoff_leave_hint(a->call, (uint64_t)a->admission.facts.output);
+        cutoff_leave_hint(a, call_conversation_id(a->call), (uint64_t)a->admission.facts.output);
     }
+    return larger;
 }
 
 void cutoff_on_leave(struct attempt *a)
 {
+    const struct cutoff *c = filter_state(a->req, &cutoff_filter);
+    const bool is_relaying = a->sm.state == ATTEMPT_RELAYING;
     struct record *rec = a->req->record;
 
-    if (a->sm.state != ATTEMPT_RELAYING || !call_generates_text(a->call)) {
+    /* At a deadline, a kept response takes the place of its repeat. */
+    if (a->sm.state == ATTEMPT_RESERVING || !call_generates_text(a->call) ||
+        (cutoff_has_kept(a->call) && !rec->client_left)) {
         return;
     }
-    if (rec->attempts > 1 && a->reservation.open != nullptr) {
+    if (rec->attempts > 1 && a->reservation.open != nullptr &&
+        (is_relaying || (c != nullptr && c->least_output != 0))) {
         cost_replace_calls(rec); /* Its own cost will arrive as a late one. */
     }
-    rec->finish_reason = finish_name(chat_answer_finish(a->relay.parser));
-    if ((rec->marks & MARK_CUT_OFF) == 0 && cutoff_note_is_due(a)) {
-        cutoff_accept(a, sizing_larger_output(a));
-        record_why(rec, "%s", cutoff_note_text(a, &a->arena));
+    if (is_relaying) {
+        rec->finish_reason = finish_name(chat_answer_finish(a->relay.parser));
     }
+    if ((rec->marks & MARK_CUT_OFF) != 0) {
+        return;
+    }
+    if (a->relay.parser == nullptr || (!a->stream && !is_relaying) || !cutoff_note_is_due(a)) {
+        cutoff_watch(a, c);
+        return;
+    }
+    rec->marks |= MARK_CUT_OFF;
+    (void)cutoff_look_ahead(a);
+    record_why(rec, "%s", cutoff_note_text(a, &a->arena));
 }
 
 bool cutoff_on_end(struct attempt *a)
@@ -192,7 +292,7 @@ bool cutoff_on_end(struct attempt *a)
         return false;
     }
     c = cutoff_of(a->req);
-    larger = sizing_larger_output(a);
+    larger = cutoff_look_ahead(a);
     cutoff_note_prepare(a);
     if (larger > 0 && c->least_output == 0 && cutoff_may_repeat(a)) {
         c->least_output = larger;
@@ -203,7 +303,7 @@ bool cutoff_on_end(struct attempt *a)
         cutoff_repeat_stream(a);
         return true;
     }
-    cutoff_accept(a, larger);
+    a->req->record->marks |= MARK_CUT_OFF;
     /* A request that had all that was free is not invited again, so no agent pays in a loop. */
     if (larger > 0 && !a->admission.takes_all && cutoff_may_invite(a)) {
         cutoff_invite(a);
@@ -211,6 +311,35 @@ bool cutoff_on_end(struct attempt *a)
     }
     record_why(a->req->record, "%s", cutoff_note_text(a, &a->arena));
     return false;
+}
+
+static bool cutoff_is_whole(const struct attempt *a)
+{
+    return chat_answer_terminal_seen(a->relay.parser) &&
+           cost_is_reported(a, chat_answer_usage(a->relay.parser));
+}
+
+bool cutoff_on_block(struct attempt *a)
+{
+    if (a->req == nullptr) {
+        return false;
+    }
+    if (a->delivery.is_tentative) { /* It is not kept, so no client ever gets it. */
+        attempt_error(a, 502, "response_cut_off", "%s", cutoff_note_text(a, &a->arena));
+        delivery_end(a, true);
+        cutoff_repeat(a);
+        return true;
+    }
+    if (!a->stream || !cutoff_is_whole(a)) {
+        cutoff_on_leave(a);
+        return false;
+    }
+    if ((a->req->record->marks & MARK_CUT_OFF) != 0 || !cutoff_note_is_due(a)) {
+        return false;
+    }
+    attempt_upstream_cancel(a);
+    attempt_judge(a, VERDICT_END_COMPLETE, nullptr);
+    return cutoff_on_end(a);
 }
 
 /* --- a JSON response during its repeat --- */
@@ -280,7 +409,6 @@ bool cutoff_serve_kept(struct call *call)
     cutoff_restore_record(r, k);
     /* A customer whose repeat a guardrail has blocked has paid for that one. */
     delivery_resolve(r, k->due, record_charged(r->record) == record_charged(&k->record));
-    cutoff_leave_hint(call, (uint64_t)k->record.lowered_output);
 
     /* The filters expect an attempt. As for a cache hit, it has sent nothing. */
     call->attempt = attempt_new(call, k->candidate);
@@ -297,14 +425,21 @@ bool cutoff_serve_kept(struct call *call)
 static void cutoff_on_request_end(void *state)
 {
     struct cutoff *c = state;
-    const struct record *rec = c->req->record;
+    struct record *rec = c->req->record;
 
+    if (c->least_output != 0 && !rec->client_left &&
+        (c->req->error.http != 0 || rec->status >= 400)) {
+        rec->marks |=
+            MARK_CUT_OFF; /* Its repeat has failed, so the cut has cost it the response. */
+    }
     if (c->kept != nullptr) {
         delivery_resolve(c->req, c->kept->due, false);
         chunkq_deinit(&c->kept->body);
     }
-    /* A request that was refused passes its turn on. */
-    if (c->hint != 0 && rec->calls == nullptr && !rec->is_one_call) {
+    /* A request that made no call passes its turn on. */
+    if (cutoff_still_needs(c->hint, rec->output_tokens) ||
+        (c->hint != 0 &&
+         ((rec->calls == nullptr && !rec->is_one_call) || (rec->marks & MARK_REJOINED) != 0))) {
         hint_set(c->req->worker, HINT_CUT_OFF, c->id, c->hint, HINT_TTL_MS_MAX);
     }
 }

@@ -5,9 +5,9 @@
  *   text, and is an agent      the stream ends with an error, which the agent retries
  *   text                       the response ends at its limit
  *
- * Unless the gateway repeats the call, a hint gives the larger limit to the conversation's next
- * request. A response that stays cut off says why (cutoff_note.h). A JSON response is kept while
- * its repeat runs, already checked by the guardrails, and is served if that fails.
+ * A hint gives the larger limit to the conversation's next request, which passes it on if its own
+ * response is long. A response that stays cut off says why (cutoff_note.h). A JSON response that
+ * has passed the guardrails is kept while its repeat runs, and is served if that fails.
  * Thread: worker. */
 #ifndef NODE_PIPELINE_ATTEMPT_RELAY_CUTOFF_H_
 #define NODE_PIPELINE_ATTEMPT_RELAY_CUTOFF_H_
@@ -17,10 +17,16 @@
 /* Asks for the larger limit, for a repeat or a conversation that was cut off. */
 extern const struct attempt_step cutoff_step;
 
+/* @a, which has reserved nothing yet, takes the place of an unread call that was cut off. */
+void cutoff_follow_unread(struct attempt *a);
+
 /* The provider has begun to respond to a request whose limit a budget has lowered. */
 void cutoff_on_head(struct attempt *a);
 /* A response has ended with FINISH_LENGTH. Returns true if that has freed the attempt. */
 bool cutoff_on_end(struct attempt *a);
+/* A guardrail has blocked the response, perhaps only because its end is missing. Returns true if
+ * that has freed the attempt. */
+bool cutoff_on_block(struct attempt *a);
 /* The client is leaving. SDKs do so after a stream's last event, which can be before the provider
  * has ended its response. */
 void cutoff_on_leave(struct attempt *a);

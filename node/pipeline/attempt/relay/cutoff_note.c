@@ -16,7 +16,7 @@ bool cutoff_note_is_due(const struct attempt *a)
 {
     const struct chat_usage *u = chat_answer_usage(a->relay.parser);
     const uint64_t tokens = u->known ? u->output_tokens : UINT64_MAX;
-    const int64_t limit = a->req->record->lowered_output;
+    int64_t limit;
 
     if (chat_answer_finish(a->relay.parser) != FINISH_LENGTH) {
         return false;
@@ -24,6 +24,7 @@ bool cutoff_note_is_due(const struct attempt *a)
     if (a->admission.lowered_for != nullptr) {
         return clamp_has_cut(&a->admission, tokens);
     }
+    limit = a->req->record->lowered_output;
     return limit > 0 && tokens >= (uint64_t)limit &&
            (a->price == nullptr || limit != a->price->max_output_tokens);
 }

@@ -5,7 +5,8 @@
 
 #include "node/pipeline/attempt/attempt.h"
 
-/* Whether the response has ended at such a limit. It needs a->req. Thread: any. */
+/* Whether the response has ended at such a limit. It needs a->req, unless the limit is a budget's.
+ * Thread: any. */
 bool cutoff_note_is_due(const struct attempt *a);
 /* Returns a sentence that says so, and names the budget. Thread: any. */
 const char *cutoff_note_text(const struct attempt *a, struct arena *arena);

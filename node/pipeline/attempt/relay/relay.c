@@ -475,6 +475,9 @@ void attempt_on_stopped(struct attempt *a, const struct response_error *e)
 {
     const enum attempt_charge charge = attempt_cut_charge(a);
 
+    if (e == a->relay.block && cutoff_on_block(a)) {
+        return;
+    }
     a->delivery.is_stopped = e->http < 500 || e->http_is_set;
     attempt_upstream_cancel(a);
     attempt_done(a, charge, attempt_report_stop(a, e));
@@ -528,7 +531,9 @@ void attempt_on_parsed(struct attempt *a, const struct response_error *e)
         return;
     }
     if (e != NULL && e == a->relay.block && !attempt_has_result(a)) {
-        attempt_abandon(a, attempt_report_stop(a, e));
+        if (!cutoff_on_block(a)) {
+            attempt_abandon(a, attempt_report_stop(a, e));
+        }
         return;
     }
     if (e != NULL) {
