@@ -13,9 +13,9 @@
 #endif
 
 /* Marks a member that points to @count items. The sanitizers then check each index, so raise @count
- * before you touch the new items. A release does without it, because each short copy would be a
- * checked call. Clang, which says that it is GCC 4, wants @count to be declared first. */
-#if __GNUC__ < 16 || defined(_FORTIFY_SOURCE)
+ * before you touch the new items. Only their builds have it: GCC 16.2 evaluates `e` twice in `e.p`,
+ * so keep the result of anything with a side effect in a variable first. */
+#if defined(__clang__) || !defined(__SANITIZE_ADDRESS__)
 #define COUNTED_BY(count)
 #else
 #define COUNTED_BY(count) __attribute__((counted_by(count)))

@@ -83,9 +83,9 @@ bool mcp_connect_setting(const struct view *v, const struct mcp_session_key *key
     }
     w = jsonw_begin(&params);
     jsonw_kslice(w, is_level ? "level" : "uri", mcp_text(value));
+    plain = jsonw_finish_members(&params, a);
     plain = slice_str(arena_printf(a, "%.*s\n%s\n%s", SLICE_FMT(server),
-                                   is_level ? "logging/setLevel" : "resources/subscribe",
-                                   jsonw_finish_members(&params, a).p));
+                                   is_level ? "logging/setLevel" : "resources/subscribe", plain.p));
     if (plain.n > SETTING_BYTES_MAX) {
         return false;
     }

@@ -40,7 +40,8 @@ static enum step_result handler_check_stateless(struct mcp_exchange *x)
     w = jsonw_begin(&data);
     jsonw_kraw(w, "supported", SLICE("[\"" MCP_VERSION_STATELESS "\"]"));
     jsonw_kraw(w, "requested", mcp_json_text(version, x->req->arena));
-    x->rpc_data = jsonw_finish_members(&data, x->req->arena).p;
+    const struct slice members = jsonw_finish_members(&data, x->req->arena);
+    x->rpc_data = members.p;
     return mcp_refuse(x, 400, MCP_UNSUPPORTED_VERSION, "The protocol version is not supported.");
 }
 

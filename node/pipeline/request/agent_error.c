@@ -126,9 +126,12 @@ static void agent_shape_for_codex(struct req *r, struct headers *h)
         e->extra = NULL;
         if (e->resets_at_ms > 0) {
             struct jsonw_object o;
+            struct slice members;
+
             jsonw_kraw(jsonw_begin(&o), "resets_at",
                        slice_str(agent_unix_time(r, e->resets_at_ms)));
-            e->extra = jsonw_finish_members(&o, r->arena).p;
+            members = jsonw_finish_members(&o, r->arena);
+            e->extra = members.p;
         }
         headers_add_str(h, CODEX_TEXT_HEADER, agent_codex_text(r));
     } else if (e->http == 429) {

@@ -191,7 +191,8 @@ static void term_split(struct predicate_reader *r, struct predicate *p, const st
     n = op->star_before;
     for (size_t i = 0; i < text.n; i++) {
         if (is_pattern && text.p[i] == '*') {
-            p->values[++n].text.p = out;
+            n++;
+            p->values[n].text.p = out;
             continue;
         }
         i += is_pattern && text.p[i] == '\\' && i + 1 < text.n &&

@@ -399,7 +399,7 @@ static bool measure_is_of_bill(const struct measure *m)
         return m->kind != MEASURE_COUNT && f->type == OPERAND_TIME;
     }
     return f->type == OPERAND_AMOUNT || operand_is_usage(&m->operand) || f->how == HOW_UNPRICED ||
-           f->how == HOW_UNCHARGED;
+           f->how == HOW_UNCHARGED || f->how == HOW_CUT_OFF; /* A cut can show in a late cost. */
 }
 
 /* They are no client's requests. A query that mentions `name` tells them apart by itself. */

@@ -227,7 +227,8 @@ for (const [what, route] of [['', {}], [' on a cached route', { cache: { ttl: '1
     assert.match((await t.send(plan, { 'x-stainless-retry-count': '1' }, {}, { node: cluster.nodes[1] })).text, /The end/);
     assert.deepEqual(t.calls().map((call) => call.isCut), [true, false]);
     const { cutOff, twice } = await billed(t);
-    assert.equal(cutOff, 1);
+    const [group] = (await cluster.admin('POST', 'query', { from: 'requests', filter: `team=${t.name}`, measures: 'sum(cut_off)' })).groups;
+    assert.deepEqual([cutOff, Number(group['sum(cut_off)'])], [1, 1]);
     near(twice, t.calls()[0].usd);
   });
 }

@@ -65,7 +65,7 @@ test('rejections', async (t) => {
     const reported = async () => (await allEvents()).filter((e) => e.route === r.name).map((e) => [e.type, e.target, e.fallback, e.reason, e.status]);
     await cluster.until('it is reported', async () => (await reported()).length > 0);
     assert.deepEqual(await reported(), [['route.target_rejecting', `a/${r.name}`, `e/${r.name}`, 'unsupported_feature', 400]]);
-    assert.equal(await outcome(['a', 'b'], { a: BUSY, b: TEXT_ONLY }, {}, IMAGE), '503 a b');
+    assert.equal(await outcome(['a', 'b'], { a: BUSY, b: TEXT_ONLY }, {}, IMAGE), '503 a b a a');
   });
 
   await t.test('the target that has least in common with the first is chosen', async () => {

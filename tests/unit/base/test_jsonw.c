@@ -85,7 +85,8 @@ static void test_objects_in_an_arena(void **state)
     jsonw_karr(w, "b");
     jsonw_base64(w, "x:", SLICE("ab"));
     jsonw_arr_end(w);
-    assert_string_equal(jsonw_finish(&o, &a).p, "{\"a\":1,\"b\":[\"x:YWI=\"]}");
+    const struct slice text = jsonw_finish(&o, &a);
+    assert_string_equal(text.p, "{\"a\":1,\"b\":[\"x:YWI=\"]}");
     arena_deinit(&a);
 }
 
