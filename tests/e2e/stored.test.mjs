@@ -30,6 +30,7 @@ import { checkAuthorizer } from '../fixtures/sample-authorizer.mjs';
 import { checkUsageWebhook } from '../fixtures/sample-usage-webhook.mjs';
 import { checkGrants } from '../fixtures/sample-grants.mjs';
 import { checkPool } from '../fixtures/sample-pool.mjs';
+import { checkProtections } from '../fixtures/sample-protections.mjs';
 import { checkRaise } from '../fixtures/sample-raise.mjs';
 import { checkTeamEvents } from '../fixtures/sample-team-events.mjs';
 import { checkAnnotations } from '../fixtures/sample-annotations.mjs';
@@ -360,6 +361,7 @@ for (const format of formats.filter((f) => Number(f) >= 12)) {
     if (said.authorizer) await checkAuthorizer(c, said.authorizer);
     if (said.usageSince) await checkUsageWebhook(c, said.usageSince);
     if (Number(format) >= 13) await checkNodeDoubt(c);
+    if (Number(format) >= 14) await checkProtections(c, said.paidTwice);
     await checkNamedAlerts(c);
     if (said.levelChange) await checkLevelChange(c, said.levelChange);
   });
