@@ -17,13 +17,14 @@ enum doc_kind {
 };
 
 #define DOC_WORD_BYTES 32
+#define DOC_TYPE_BYTES 64 /* It holds "response.function_call_arguments.delta". */
 /* A text, or one fragment of a streamed text. */
 struct doc_text {
     struct slice text;
     bool part, ends;  /* Whether this is a fragment, and whether it is the last one. */
     uint64_t text_id; /* Identifies the text that a fragment belongs to. */
     /* The next four lines locate a fragment, so that an event with more text can be synthesized. */
-    char key[DOC_WORD_BYTES], type[DOC_WORD_BYTES]; /* For example "arguments", and "text_delta". */
+    char key[DOC_WORD_BYTES], type[DOC_TYPE_BYTES]; /* For example "arguments", and "text_delta". */
     /* The choice or block, and the tool call or reasoning item ("" if none). */
     char index[8], tool[8];
     const struct doc_path *path; /* NULL unless it is a fragment. */

@@ -270,7 +270,7 @@ for (const api of APIS) {
   });
 }
 
-for (const api of ['chat', 'messages', 'gemini']) {
+for (const api of APIS) {
   test(`${api}: a stream whose reasoning has left no room for the JSON that a guardrail wants is repeated`, async () => {
     const t = await team(api, { more: guarded({ type: 'json_schema', schema: { type: 'object' } }) });
     const got = await t.ask({ thinks: LONG, pace: 40000, repeat: { calls: [CALL] } }, { stream: true });

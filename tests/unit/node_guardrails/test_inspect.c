@@ -55,6 +55,38 @@ static const char *response(struct fixture *d, struct slice doc, bool restore)
     return text;
 }
 
+/* Returns what the client gets of a Responses stream with one event. */
+static const char *responses_event(struct fixture *d, const char *event)
+{
+    struct guard_inspector *f = guard_inspector_new(&d->c, DIALECT_RESPONSES, false);
+    const struct slice stream = json(d, arena_printf(&d->arena, "data: %s\n\n", event));
+    struct chunkq q;
+    char *text;
+
+    chunkq_init(&q);
+    chunkq_add_copy(&q, stream.p, stream.n);
+    assert_int_equal(guard_inspector_feed(f, &q, true), 0);
+    text = arena_zalloc(&d->arena, q.n_bytes + 1);
+    (void)chunkq_peek(&q, 0, text, q.n_bytes);
+    chunkq_deinit(&q);
+    guard_inspector_free(f);
+    return text;
+}
+
+static void test_a_schema_does_not_apply_to_a_streamed_summary(void **state)
+{
+    struct fixture d;
+
+    (void)state;
+    fixture_init(&d,
+                 "{\"on\":[\"output\"],\"checks\":[{\"type\":\"json_schema\",\"schema\":{}}]}",
+                 SPEC_ON_OUTPUT);
+    assert_non_null(strstr(
+        responses_event(&d, "{'type':'response.reasoning_summary_text.done','text':'Let me see.'}"),
+        "Let me see."));
+    fixture_deinit(&d);
+}
+
 static void test_a_split_value_is_redacted_and_restored(void **state)
 {
     static const char text[] = "To anna.berg@mail.example now";
@@ -196,6 +228,7 @@ static void test_direction_marks_pass_in_right_to_left_text(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_schema_does_not_apply_to_a_streamed_summary),
         cmocka_unit_test(test_a_split_value_is_redacted_and_restored),
         cmocka_unit_test(test_a_whole_value_does_not_spread_to_the_next_block),
         cmocka_unit_test(test_invented_example_addresses_pass_in_the_output),
