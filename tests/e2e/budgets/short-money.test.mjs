@@ -38,9 +38,11 @@ test('when money is short', { skip: listsMissing }, async (t) => {
 
   await t.test('a run fits its team as well as its own amount', async () => {
     for (const [amount, limit] of [[2, 5], [1, 2], [20, 5], [20, 1]]) {
-      simulator.respond = () => ({});
-      const body = await sent(await run(`${amount}usd`, await team({ limit })), codexTurn(10000));
-      assert.ok(body.max_output_tokens === Math.max(4096, Math.min(amount, limit) / 8 / 40e-6) && simulator.log.at(-1).usd < Math.min(amount, limit), `${amount} USD in a team with ${limit}`);
+      Object.assign(simulator, { log: [], respond: () => ({}) }); // It writes up to every limit, so the call is repeated.
+      await sent(await run(`${amount}usd`, await team({ limit })), codexTurn(10000));
+      const money = Math.min(amount, limit), billed = simulator.log.reduce((usd, call) => usd + call.usd, 0);
+      assert.equal(simulator.log[0].body.max_output_tokens, Math.max(4096, money / 8 / 40e-6));
+      assert.ok(billed <= money, `${amount} USD in a team with ${limit} are billed ${billed}`);
     }
   });
 
