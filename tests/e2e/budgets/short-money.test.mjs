@@ -41,7 +41,7 @@ test('when money is short', { skip: listsMissing }, async (t) => {
       Object.assign(simulator, { log: [], respond: () => ({}) }); // It writes up to every limit, so the call is repeated.
       await sent(await run(`${amount}usd`, await team({ limit })), codexTurn(10000));
       const money = Math.min(amount, limit), billed = simulator.log.reduce((usd, call) => usd + call.usd, 0);
-      assert.equal(simulator.log[0].body.max_output_tokens, Math.max(4096, money / 8 / 40e-6));
+      assert.equal(simulator.log[0].body.max_output_tokens, Math.max(4096, money * 1e6 / 8 / 40));
       assert.ok(billed <= money, `${amount} USD in a team with ${limit} are billed ${billed}`);
     }
   });

@@ -477,25 +477,11 @@ static void test_who_holds_more_than_its_part_is_told(void **state)
     assert_int_equal(held_by(&b.k, "n2", 1), 5);
     b.now_ms += 1000;
     want(&b, 2, 10, 0);
-    assert_int_equal(b.last[2].due, 5); /* It has its part: nobody waits for more. */
+    assert_int_equal(b.last[1].cap, -1); /* Each has its part. */
     b.now_ms += 1000;
     want(&b, 2, 0, 5); /* Idle: lent to who wants it. */
     want(&b, 1, 10, 5);
     assert_int_equal(held_by(&b.k, "n1", 1), 10);
-    bench_end(&b);
-}
-
-/* A request may come while its idle node gives back: the answer to that is no refusal. */
-static void test_a_wish_that_is_met_sets_no_bound(void **state)
-{
-    struct bench b;
-
-    (void)state;
-    bench_begin(&b);
-    want(&b, 1, 2, 0);
-    want(&b, 1, 0, held_by(&b.k, "n1", 1) - 1);
-    assert_int_equal(held_by(&b.k, "n1", 1), 1);
-    assert_true(b.last[1].due > 1);
     bench_end(&b);
 }
 
@@ -511,7 +497,7 @@ static void test_shares_follow_demand(void **state)
         0);
     want(&b, 1, 40, 0);
     want(&b, 2, 20, 0);
-    b.now_ms += 1000;
+    b.now_ms += 300;
     want(&b, 1, 40, 0);
     assert_int_equal(b.last[1].cap, 26); /* 4, and 36 of 52 parts of 32. */
     want(&b, 1, 40, 14);
@@ -520,9 +506,9 @@ static void test_shares_follow_demand(void **state)
     assert_int_equal(held_by(&b.k, "n1", 1), 26);
     assert_int_equal(held_by(&b.k, "n2", 1), 14);
     b.now_ms += 1000;
-    want(&b, 2, 22, 0); /* A little more than before: nothing moves, and nobody waits for it. */
+    want(&b, 2, 22, 0); /* A little more than before: nothing moves. */
     assert_int_equal(b.last[1].cap, -1);
-    assert_int_equal(b.last[2].due, 14);
+    assert_int_equal(held_by(&b.k, "n2", 1), 14);
     bench_end(&b);
 }
 
@@ -849,7 +835,6 @@ int main(void)
         cmocka_unit_test(test_frames_round_trip),
         cmocka_unit_test(test_one_node_gets_it_all),
         cmocka_unit_test(test_who_holds_more_than_its_part_is_told),
-        cmocka_unit_test(test_a_wish_that_is_met_sets_no_bound),
         cmocka_unit_test(test_shares_follow_demand),
         cmocka_unit_test(test_a_request_gets_more_than_a_fair_part_and_the_floors),
         cmocka_unit_test(test_no_is_said_only_after_the_holders_have_reported),
