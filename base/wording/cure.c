@@ -78,20 +78,19 @@ const char *cure_both(struct arena *a, const char *first, const char *second)
     return arena_printf(a, "%s && %s", first, second);
 }
 
+/* A header carries only ASCII, and a backtick would end the command early. */
+static inline slice_vector cure_stops(slice_vector v)
+{
+    return (v < ' ') | (v == 0x7f) | (v == '`');
+}
+
 const char *cure_sentence(struct arena *a, const char *who, const char *command)
 {
-    size_t n = 0;
+    const struct slice text = slice_str(command != NULL ? command : "");
 
-    if (command == NULL) {
-        return "";
-    }
-    /* A header carries only ASCII, and a backtick would end the command early. */
-    while (command[n] >= ' ' && command[n] <= '~' && command[n] != '`') {
-        n++;
-    }
-    if (command[n] == 0 && n <= CURE_BYTES_MAX) {
-        const struct slice parts[] = {SLICE(" "), slice_str(who), SLICE(" can run: `"),
-                                      slice_of(command, n), SLICE("`.")};
+    if (text.n > 0 && text.n <= CURE_BYTES_MAX && slice_has_none(text, cure_stops)) {
+        const struct slice parts[] = {SLICE(" "), slice_str(who), SLICE(" can run: `"), text,
+                                      SLICE("`.")};
         return cure_join(a, parts, ARRAY_LEN(parts));
     }
     return "";

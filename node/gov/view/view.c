@@ -120,14 +120,20 @@ const struct view_key *view_key_find(const struct view *v, struct slice id)
     return e != NULL ? &e->pub : NULL;
 }
 
+/* Most steps of a request ask for its team, so the thread remembers the last one. A view never
+ * changes, and keeps its teams alive. */
 const struct view_team *view_team_find(const struct view *v, const struct view_key *k)
 {
-    const struct view_team_entry *e = NULL;
+    static thread_local const struct view_team *last;
+    static thread_local uint64_t last_serial;
+    const struct view_team_entry *e;
 
-    if (k->spec.team.n > 0) {
-        e = (const void *)pmap_get(&v->scope.teams, k->spec.team);
+    if (last != nullptr && last_serial == v->serial && slice_eq(last->name, k->spec.team)) {
+        return last;
     }
-    return e != NULL ? &e->pub : NULL;
+    e = k->spec.team.n > 0 ? (const void *)pmap_get(&v->scope.teams, k->spec.team) : nullptr;
+    last_serial = v->serial;
+    return last = e != nullptr ? &e->pub : nullptr;
 }
 
 const struct view_team *view_team_limits(const struct view *v, const struct view_key *k)

@@ -379,6 +379,7 @@ struct view *view_build_names(const struct fsm *f, const struct view *last)
 /* The view of the moment of @f, where the scope is. NULL: workers know all of it. */
 static struct view *view_make(struct view_builder *b, const struct fsm *f)
 {
+    static _Atomic uint64_t n_made;
     const struct view *old = b->last;
     uint64_t providers = b->rereads + fsm_kind_revision(f, KIND_PROVIDER);
     uint64_t limits = view_limits_stamp(b, f) + providers;
@@ -410,6 +411,7 @@ static struct view *view_make(struct view_builder *b, const struct fsm *f)
     v = mem_zalloc(sizeof *v);
     atomic_store(&v->refs, 2); /* The caller's and ours. */
     v->epoch = ++b->epoch;
+    v->serial = ++n_made;
     v->names_revision = view_names_revision(f);
     v->level = fsm_level(f);
     memcpy(v->pepper, b->pepper, sizeof v->pepper);

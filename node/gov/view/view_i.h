@@ -210,6 +210,7 @@ void view_table_unref(struct view_table *t);
 struct view {
     _Atomic uint32_t refs;
     uint64_t epoch;
+    uint64_t serial;         /* No other view of the process has had it; 0 in one without teams. */
     uint64_t names_revision; /* Of the resources that decide what a model name stands for. */
     struct view_table *providers, *models, *routes, *limits, *guards, *members, *logouts, *mcp;
     struct view_table *settings, *logins, *margins, *rankings, *toolsets, *cards, *authorizers;

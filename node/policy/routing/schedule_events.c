@@ -70,7 +70,8 @@ void schedule_refresh(struct schedule *s, uint64_t now_us)
                                                          .now_us = now_us});
         }
         if (s->health != NULL && c->provider->spec.dialect != SPEC_DIALECT_SIM &&
-            (c->health != NULL || (c->health = route_record(s->health, c)) != NULL)) {
+            (c->health != NULL || (c->health = route_record(s->health, c)) != NULL) &&
+            c->standing != CANDIDATE_CLOSED) {
             schedule_ask_health(s, c, now_us);
         }
         if (c->is_crowded && candidate_is_live(c)) {

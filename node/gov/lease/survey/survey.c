@@ -59,8 +59,6 @@ struct survey {
     uint64_t acct, member; /* They differ if the first is the pool of the second. */
     uint64_t arrived_us;   /* Of the asker; 0 if it has no place in a line. */
     bool is_waiting;       /* The asker is in this node's line. */
-    size_t n_ids;
-    struct sip_id ids[SURVEY_IDS_MAX];
     struct survey_result result;
     uint64_t target, answered_us; /* These three are as in struct survey_question. */
     i128 enough;
@@ -73,6 +71,8 @@ struct survey {
         uint64_t raft_id;
         struct survey_spent spent;
     } *peers;
+    size_t n_ids;
+    struct sip_id ids[];
 };
 
 /* --- this node --- */
@@ -655,7 +655,7 @@ struct survey *survey_start(struct gov_worker *w, const struct survey_question *
                             const struct survey_waiter *asker, const struct sip_id *ids,
                             size_t n_ids, survey_cb cb, void *owner)
 {
-    struct survey *s = worker_call_new(w, sizeof *s);
+    struct survey *s = worker_call_new(w, sizeof *s + n_ids * sizeof *ids);
 
     ASSERT(n_ids <= SURVEY_IDS_MAX);
     s->cb = cb;
