@@ -25,6 +25,7 @@ void trim_init(void)
 {
     (void)mallopt(M_MMAP_THRESHOLD, TRIM_MAPPED_BYTES);
     (void)mallopt(M_TRIM_THRESHOLD, TRIM_KEPT_BYTES);
+    (void)malloc_trim(0); /* Sanitizers replace mallopt(), and glibc must start on one thread. */
     thread_set_trim(trim_own_heap);
 }
 
