@@ -31,6 +31,20 @@ static inline struct slice slice_str(const char *zero_terminated)
 {
     return (struct slice){zero_terminated, strlen(zero_terminated)};
 }
+/* These two leave the bounds of @s, which the sanitizers allow nowhere else. The caller knows that
+ * the text continues with @before and @after bytes, or with a NUL and another string. */
+static inline struct slice slice_widen(struct slice s, size_t before, size_t after)
+{
+    const char *p = s.p;
+
+    return slice_of(p - before, before + s.n + after);
+}
+static inline struct slice slice_next_str(struct slice s)
+{
+    const struct slice ended = slice_widen(s, 0, 1);
+
+    return slice_str(ended.p + ended.n);
+}
 static inline bool slice_eq(struct slice a, struct slice b)
 {
     return a.n == b.n && (a.n == 0 || memcmp(a.p, b.p, a.n) == 0);

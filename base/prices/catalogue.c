@@ -130,7 +130,7 @@ struct slice catalogue_text(struct slice rows, struct slice model)
             return row;
         }
         if (order < 0) {
-            from = (size_t)(row.p + row.n + 1 - rows.p);
+            from = (size_t)(row.p - rows.p) + row.n + 1;
         } else {
             to = (size_t)(catalogue_row(rows, (size_t)(row.p - rows.p) - 1).p - rows.p);
         }

@@ -31,8 +31,8 @@ static const char *brief_format(struct arena *a, yyjson_val *status, double v)
     const char *sign = is_usd ? "$" : "", *scale = "MBT";
 
     if (v >= 1e6) {
-        for (v /= 1e6; v >= 1000 && scale[1] != 0; v /= 1000) {
-            scale++;
+        for (v /= 1e6; v >= 1000 && scale[1] != 0; scale++) {
+            v /= 1000;
         }
         return arena_printf(a, "%s%.4g%c", sign, v, *scale);
     }

@@ -247,7 +247,8 @@ static bool sku_is_version(const struct sku_words *w, size_t i)
     const struct slice word = w->at[i];
 
     return sku_is_digit(word.p[0]) ||
-           (word.n == 1 && i + 1 < w->n && w->at[i + 1].p == word.p + 1 && sku_is_digit(word.p[1]));
+           (word.n == 1 && i + 1 < w->n && w->at[i + 1].p == word.p + 1 &&
+            sku_is_digit(w->at[i + 1].p[0]));
 }
 
 /* Returns the word at @i as a key has it: in full, or empty if only some spellings have it. */

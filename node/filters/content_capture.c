@@ -152,7 +152,7 @@ static void capture_on_event(void *arg, const struct sse_event *e)
     }
     if (c->shape.n > 0 && e->data.n > 0 &&
         shape_match(&c->shape, e->data, &text, NULL) == e->data.n) {
-        capture_add_escaped(c, slice_of(text.p - 1, text.n + 2));
+        capture_add_escaped(c, slice_widen(text, 1, 1));
         return;
     }
     c->data = e->data;

@@ -46,7 +46,7 @@ bool fsm_annotation_next(const struct fsm *f, struct fsm_annotation *at, bool ke
         return false;
     }
     at->text = slice_str(table_key(rec).p + k.ends[0]);
-    at->name = slice_str(at->text.p + at->text.n + 1);
+    at->name = slice_next_str(at->text);
     return true;
 }
 

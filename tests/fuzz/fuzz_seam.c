@@ -31,7 +31,7 @@ static void run(uint8_t options, struct slice streams, size_t step, struct buf *
     ASSERT(slice_eq(buf_slice(out), first));
     if (first.n < streams.n && seam_can_restart(s)) {
         seam_restart(s, (options & 8) != 0 && seam_is_stored_by_provider(s));
-        pass(s, slice_of(first.p + first.n + 1, streams.n - first.n - 1), step, out);
+        pass(s, slice_of(streams.p + first.n + 1, streams.n - first.n - 1), step, out);
         ASSERT(seam_is_restarted(s) && !seam_can_restart(s));
     }
     buf_add_u8(out, (uint8_t)seam_stage(s));

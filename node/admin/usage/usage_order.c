@@ -53,7 +53,7 @@ static struct slice usage_order_value(struct slice key, size_t dimension)
     struct slice value = slice_str(key.p);
 
     for (; dimension > 0; dimension--) {
-        value = slice_str(value.p + value.n + 1);
+        value = slice_next_str(value);
     }
     return value;
 }

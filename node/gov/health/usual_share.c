@@ -32,9 +32,10 @@ void usual_share_ask(struct health_record *r, uint64_t now_us, struct arena *a,
 static void usual_share_answer(struct health_record *r, struct health_usual u, struct arena *a,
                                struct health_report *reply)
 {
-    for (u.class = 0; u.class < HEALTH_CLASSES; u.class ++) {
-        const struct usual_times t = usual_own_times(&r->usual_first[u.class]);
+    for (size_t i = 0; i < HEALTH_CLASSES; i++) {
+        const struct usual_times t = usual_own_times(&r->usual_first[i]);
 
+        u.class = (uint8_t)i;
         u.n = t.n;
         u.p80_ms = (uint32_t)(t.p80_us / 1000);
         u.p99_ms = (uint32_t)(t.p99_us / 1000);

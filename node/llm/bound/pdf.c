@@ -200,10 +200,11 @@ static void pdf_read_object(struct pdf *p, int64_t number, struct slice rest, bo
     if (v.kind == PDF_DICT && in_file) {
         struct pdf_token t = pdf_token(p, &rest);
         if (t.kind == PDF_WORD && slice_starts(t.text, SLICE("stream"))) {
-            const char *at = t.text.p + strlen("stream"), *end = rest.p + rest.n;
-            at += at < end && *at == '\r';
-            at += at < end && *at == '\n';
-            v.stream = slice_of(at, (size_t)(end - at));
+            const size_t before = (size_t)(rest.p - t.text.p) - strlen("stream");
+            const struct slice s = slice_widen(rest, before, 0);
+            size_t at = slice_starts(s, SLICE("\r"));
+            at += at < s.n && s.p[at] == '\n';
+            v.stream = slice_of(s.p + at, s.n - at);
         }
     }
     pdf_group_add(p, &p->objects, pdf_number_id(&number), pdf_keep(p, &v));

@@ -208,7 +208,7 @@ bool error_quotes_request(struct slice text, struct slice word, struct body requ
     json = body_text(request, BODY_WHOLE, &a);
     is_quoted = (at + n <= text.n && slice_search(json, slice_of(word.p, n)) < json.n) ||
                 (at >= FEATURE_ECHO_BYTES &&
-                 slice_search(json, slice_of(word.p - FEATURE_ECHO_BYTES, n)) < json.n);
+                 slice_search(json, slice_widen(word, FEATURE_ECHO_BYTES, 0)) < json.n);
     arena_deinit(&a);
     return is_quoted;
 }

@@ -51,7 +51,7 @@ static void migrate_select(struct records_follower *f, struct slice all)
             buf_init(rows, MIGRATE_BYTES_MAX);
             (void)strmap_put(&datasets, name, rows);
         }
-        buf_add(rows, bytes.p - 4, bytes.n + 4);
+        buf_add_slice(rows, slice_widen(bytes, 4, 0));
         m->n_rows++;
     }
     for (size_t i = 0; (e = strmap_next(&datasets, &i)) != NULL;) {

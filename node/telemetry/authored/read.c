@@ -62,7 +62,7 @@ void authored_filter(struct authored *a, struct buf *result)
     while (row_next(&rest, &bytes) == 1) {
         if (row_read(bytes, &r) != 0 || !ROW_IS_PERMANENT(r.kind) ||
             fsm_authored_imports(f, r.dataset)) {
-            memmove(result->p + kept, bytes.p - 4, bytes.n + 4);
+            memmove(result->p + kept, slice_widen(bytes, 4, 0).p, bytes.n + 4);
             kept += bytes.n + 4;
         }
     }

@@ -466,11 +466,11 @@ static void write_split(struct write_batch *b)
     while ((b->survey.n_other > 0 || archived) && row_next(&rest, &bytes) == 1) {
         bool authored = row_read(bytes, &r) == 0 && ROWDB_HOLDS(r.kind);
         if (authored) {
-            buf_add(&b->rows, bytes.p - 4, bytes.n + 4);
+            buf_add_slice(&b->rows, slice_widen(bytes, 4, 0));
             b->write.rows = buf_slice(&b->rows);
         }
         if (!authored || (archived && r.kind == ROW_SCORE)) {
-            buf_add(&b->rest.rows, bytes.p - 4, bytes.n + 4);
+            buf_add_slice(&b->rest.rows, slice_widen(bytes, 4, 0));
         }
     }
 }

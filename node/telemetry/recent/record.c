@@ -167,8 +167,7 @@ void record_list_cut(struct slice *list, struct arena *a, size_t before, size_t 
     const struct slice rest = slice_of(list->p + after, list->n - after);
 
     if (before > 0) {
-        *list = slice_str(
-            arena_join(a, slice_of(list->p, before - 1), slice_of(rest.p - 1, rest.n + 1)));
+        *list = slice_str(arena_join(a, slice_of(list->p, before - 1), slice_widen(rest, 1, 0)));
     } else if (rest.n > 0 && after > 0) {
         *list = slice_str(arena_join(a, slice_of(list->p, 1), rest));
     } else {

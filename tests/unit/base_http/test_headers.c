@@ -21,7 +21,7 @@ static void check_name(size_t n, size_t at, int byte)
     copy = header_name_copy(&a, slice_of(name, n));
     assert_int_equal(copy.p != NULL, is_token);
     for (size_t i = 0; copy.p != NULL && i <= n; i++) {
-        assert_int_equal(copy.p[i], i < n ? tolower(name[i]) : 0);
+        assert_int_equal(slice_widen(copy, 0, 1).p[i], i < n ? tolower(name[i]) : 0);
     }
     arena_deinit(&a);
 }

@@ -102,7 +102,7 @@ static bool parts_joins(const struct adapter_part *p, size_t i)
 
 void adapter_join(const struct adapter_part *p)
 {
-    char *text = (char *)(uintptr_t)p->text.p;
+    char *text = (char *)(uintptr_t)slice_widen(p->text, 0, 1).p;
 
     for (size_t i = 0; i < p->n; i++) {
         if (parts_joins(p, i)) {

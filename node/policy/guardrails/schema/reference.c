@@ -77,10 +77,10 @@ static struct slice uri_resolve(struct arena *a, struct slice base, struct slice
 /* Cuts the fragment off @uri and returns it without the '#'. */
 static struct slice uri_cut_fragment(struct slice *uri)
 {
-    size_t at = slice_find(*uri, '#'), n = uri->n;
+    const struct slice all = *uri;
 
-    uri->n = at;
-    return at < n ? slice_of(uri->p + at + 1, n - at - 1) : SLICE("");
+    uri->n = slice_find(all, '#');
+    return uri->n < all.n ? slice_of(all.p + uri->n + 1, all.n - uri->n - 1) : SLICE("");
 }
 
 /* --- identifiers --- */
