@@ -78,8 +78,7 @@ static void test_a_schema_does_not_apply_to_a_streamed_summary(void **state)
     struct fixture d;
 
     (void)state;
-    fixture_init(&d,
-                 "{\"on\":[\"output\"],\"checks\":[{\"type\":\"json_schema\",\"schema\":{}}]}",
+    fixture_init(&d, "{\"on\":[\"output\"],\"checks\":[{\"type\":\"json_schema\",\"schema\":{}}]}",
                  SPEC_ON_OUTPUT);
     assert_non_null(strstr(
         responses_event(&d, "{'type':'response.reasoning_summary_text.done','text':'Let me see.'}"),
