@@ -180,13 +180,12 @@ static int pack_read(struct chunks *c, const struct pack *p)
 /* Returns @n consecutive chunks of the pack that pack_read() has read. */
 static struct slice pack_text(const struct chunks *c, const struct pack *p, size_t from, size_t n)
 {
-    struct slice text = slice_of(c->body.p + p->n * sizeof(uint32_t), 0);
+    size_t start = p->n * sizeof(uint32_t), bytes = 0;
 
     for (size_t i = 0; i < from + n; i++) {
-        const uint32_t bytes = chunks_u32(c->body.p + i * sizeof(uint32_t));
-        text = i < from ? slice_of(text.p + bytes, 0) : slice_of(text.p, text.n + bytes);
+        *(i < from ? &start : &bytes) += chunks_u32(c->body.p + i * sizeof(uint32_t));
     }
-    return text;
+    return slice_of(c->body.p + start, bytes);
 }
 
 static bool chunks_has(const struct chunks *c, uint64_t no)

@@ -17,8 +17,9 @@ const vendor = await startWritingVendor({ after }), cluster = await Cluster.star
 after(() => cluster.stop());
 await allFeatures(cluster);
 
+const pauses = new Map(); // By account: what its streams await before each event.
 // A plan's `repeat` changes it for every call but the first.
-vendor.plan = (text, entry, plan) => ({ ...plan, ...text.includes('BRIEFLY') && { writes: 5 },
+vendor.plan = (text, entry, plan) => ({ ...plan, beforeEvent: pauses.get(entry.account), ...text.includes('BRIEFLY') && { writes: 5 },
   ...vendor.log.some((e) => e.account === entry.account && e.id === plan.id && e !== entry) && plan.repeat });
 
 const near = (got, wanted) => assert.ok(Math.abs(Number(got) - wanted) < 1e-6, `${got} is not ${wanted}`);
@@ -109,8 +110,11 @@ for (const [api, headers] of Object.entries(AGENTS)) {
   }
 
   test(`${api}: an agent is not invited to retry after a complete tool call, or twice`, async () => {
-    const t = await team(api), options = { stream: true, headers };
-    const got = await t.ask({ writes: LONG, calls: [CALL, CALL] }, options);
+    const t = await team(api), options = { stream: true, headers }, delivered = Promise.withResolvers();
+    // A call that arrives together with the end is never delivered, so the second one waits.
+    pauses.set(t.name, (text) => /"(toolu|call)_\d+_1"/.test(text) && delivered.promise);
+    const onEvent = ({ type }) => ['content_block_stop', 'response.output_item.done'].includes(type) && delivered.resolve();
+    const got = await t.ask({ writes: LONG, calls: [CALL, CALL] }, { ...options, onEvent });
     assert.equal(got.finish, 'length', JSON.stringify(got));
     if (api === 'responses') assert.match(got.note, new RegExp(`^max_output_tokens\\. .*budget ${t.name}`));
     assert.notEqual((await t.ask({ id: 2, writes: 128000 }, options)).finish, 'length');

@@ -9,8 +9,11 @@ const FINISHES = { stop: 'stop', end_turn: 'stop', completed: 'stop', STOP: 'sto
   length: 'length', max_tokens: 'length', incomplete: 'length', MAX_TOKENS: 'length' };
 
 // With `stops`, the person presses Stop at the first event.
-async function drain(stream, stops) {
-  for await (const unused of stream) if (stops && unused) throw new Error('Stopped.');
+async function drain(stream, { stops, onEvent }) {
+  for await (const event of stream) {
+    if (stops) throw new Error('Stopped.');
+    onEvent?.(event);
+  }
   return stream;
 }
 
@@ -21,7 +24,7 @@ const CLIENTS = {
     const { completions } = openai(q).chat;
     const body = { model: q.model, messages: [{ role: 'user', content: q.prompt }], max_completion_tokens: q.limit, reasoning_effort: q.effort,
       tools: [{ type: 'function', function: { name: 'write', parameters: SCHEMA } }], ...q.more };
-    const r = await (q.stream ? (await drain(completions.stream(body), q.stops)).finalChatCompletion() : completions.create(body));
+    const r = await (q.stream ? (await drain(completions.stream(body), q)).finalChatCompletion() : completions.create(body));
     const [{ message, finish_reason: finish }] = r.choices;
     return { model: r.model, finish, text: message.content ?? '', calls: message.tool_calls?.map((call) => call.function.arguments) ?? [] };
   },
@@ -30,7 +33,7 @@ const CLIENTS = {
     const { responses } = openai(q);
     const body = { model: q.model, input: q.prompt, store: false, max_output_tokens: q.limit, reasoning: q.effort && { effort: q.effort },
       tools: [{ type: 'function', name: 'write', parameters: SCHEMA }], ...q.more };
-    const r = await (q.stream ? (await drain(responses.stream(body), q.stops)).finalResponse() : responses.create(body));
+    const r = await (q.stream ? (await drain(responses.stream(body), q)).finalResponse() : responses.create(body));
     const of = (type) => r.output.filter((item) => item.type === type);
     return { model: r.model, finish: r.status, note: r.incomplete_details?.reason, calls: of('function_call').map((call) => call.arguments),
       text: of('message').flatMap((item) => item.content).map((part) => part.text).join('') };
@@ -40,7 +43,7 @@ const CLIENTS = {
     const { messages } = new Anthropic({ baseURL: q.url, apiKey: q.key, defaultHeaders: q.headers, maxRetries: 0, timeout: TIMEOUT_MS });
     const body = { model: q.model, messages: [{ role: 'user', content: q.prompt }], max_tokens: q.limit ?? 128000,
       output_config: q.effort && { effort: q.effort }, tools: [{ name: 'write', input_schema: SCHEMA }], ...q.more };
-    const r = await (q.stream ? (await drain(messages.stream(body), q.stops)).finalMessage() : messages.create(body));
+    const r = await (q.stream ? (await drain(messages.stream(body), q)).finalMessage() : messages.create(body));
     const of = (type) => r.content.filter((block) => block.type === type);
     return { model: r.model, finish: r.stop_reason, text: of('text').map((block) => block.text).join(''), calls: of('tool_use').map((call) => JSON.stringify(call.input)) };
   },
@@ -64,7 +67,7 @@ const CLIENTS = {
 
 export const APIS = Object.keys(CLIENTS);
 
-// Takes {url, key, model, prompt, stream, limit, effort, stops, headers, more}.
+// Takes {url, key, model, prompt, stream, limit, effort, stops, onEvent, headers, more}.
 // Resolves to {model, finish, text, calls, note}, where `finish` is 'stop' or 'length', or to {finish: 'error', error}.
 export const askWithSdk = (api, q) => CLIENTS[api](q).then((got) => ({ ...got, finish: FINISHES[got.finish] ?? got.finish }),
   (error) => ({ finish: 'error', error: error.message }));

@@ -102,9 +102,10 @@ const APIS = {
 
 const sendJson = (r, status, value) => r.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(value));
 
-async function stream(r, events, ms, breaks) {
+async function stream(r, events, ms, { breaks, beforeEvent }) {
   r.writeHead(200, { 'content-type': 'text/event-stream' });
   for (const one of breaks ? events.slice(0, events.findIndex((text) => text.includes('Part 1.'))) : events) {
+    await beforeEvent?.(one);
     if (r.destroyed) return;
     r.write(one);
     await sleep(ms / events.length);
@@ -114,7 +115,7 @@ async function stream(r, events, ms, breaks) {
 }
 
 // The result's `log` has {account, api, id, limit, isCut, usd} for each call. The account is the first part of the path.
-// Its `plan` may be replaced, and takes the request's text and its entry of the log.
+// Its `plan` may be replaced, and takes the request's text and its entry of the log. It may add `beforeEvent`, which a stream awaits.
 export async function startWritingVendor(t) {
   const vendor = { log: [], plan: planIn, prices: () => PRICES, open: 0 };
   vendor.bill = (account) => vendor.log.filter((entry) => entry.account === account).reduce((usd, entry) => usd + entry.usd, 0);
@@ -133,7 +134,7 @@ export async function startWritingVendor(t) {
     const [whole, events] = APIS[api](turn, body), ms = 1000 * tokens / (plan.pace ?? 1e6);
     Object.assign(entry, { isCut: turn.isCut, usd: (input * price.input + (plan.breaks ? TOKENS_PER_PIECE : tokens) * price.output) / 1e6 });
     await sleep(plan.waitMs ?? 0);
-    if (body.stream || path.includes(':stream')) return stream(r, events, ms, plan.breaks);
+    if (body.stream || path.includes(':stream')) return stream(r, events, ms, plan);
     await sleep(ms);
     return sendJson(r, 200, whole);
   }
