@@ -38,6 +38,7 @@ test("Buttercup's job gets a key with the master key, and its agents stop at the
   await cluster.caughtUp();
   refused(await ask('/key/generate', body, { token }), 401, /token create NAME --hash/);
   await cluster.ctl('token', 'create', 'master', '--hash', sha256(token));
+  await cluster.caughtUp();
   await assert.rejects(cluster.admin('POST', 'tokens', { name: 'twin', hash: sha256(token) }), /409/);
   const headers = { authorization: `Bearer ${token}` };
   assert.equal((await fetch(`http://127.0.0.1:${cluster.nodes[0].admin}/admin/v1/keys`, { headers })).status, 401);
@@ -60,6 +61,7 @@ test("Buttercup's job gets a key with the master key, and its agents stop at the
   });
   assert.deepEqual(await ok('/key/delete', { keys: [key] }, { token }), { deleted_keys: [key] });
   await cluster.admin('DELETE', 'tokens/master');
+  await cluster.caughtUp();
   assert.equal((await ask('/key/list', undefined, { token })).status, 401);
 });
 
