@@ -125,7 +125,7 @@ static void every_platforms_spelling_finds_the_family(void **state)
 static void every_rule_is_valid(void **state)
 {
     static const char *const settings[] = {
-#define FIRST(text, ...) text
+#define FIRST(text, ...) (text)
 #define X(dialects, ...) FIRST(__VA_ARGS__, 0),
 #include "node/llm/profile/rules.def"
 #undef X
