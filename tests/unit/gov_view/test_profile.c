@@ -129,7 +129,7 @@ static void every_rule_is_valid(void **state)
 #define X(dialects, ...) FIRST(__VA_ARGS__, 0),
 #include "node/llm/profile/rules.def"
 #undef X
-#define X(vendor, prices, profiles) NULL, profiles,
+#define X(vendor, prices, profiles) NULL, (profiles),
 #include "base/prices/catalogue.def"
 #undef X
     };

@@ -72,7 +72,8 @@ static void shelf_log(struct shelf *s, enum family family, uint64_t key, struct 
 static void shelf_truncate(struct shelf *s, size_t n)
 {
     while (s->log.n > n) {
-        mem_free((char *)(uintptr_t)s->log.v[--s->log.n].value.p);
+        s->log.n--;
+        mem_free((char *)(uintptr_t)s->log.v[s->log.n].value.p);
     }
     s->n_applied = s->n_synced = n;
 }

@@ -132,7 +132,8 @@ static void add_client_work(void)
     REFUSED(CMD_ITEMS, .origin = OTHER, .reqno = 1);
     REFUSED(CMD_ITEMS, .reqno = 1);
     /* Its time is unsigned, so the leader could not stamp it. */
-    REFUSED(CMD_ITEMS)->bytes.p[3] = (char)0xcf;
+    const struct trial *unstamped = REFUSED(CMD_ITEMS);
+    unstamped->bytes.p[3] = (char)0xcf;
 }
 
 static void add_administration(void)
